@@ -39,8 +39,8 @@ export interface Options {
   /** A socket path, a `unix://`, `redis://` or `rediss://` URL, or `memory://`. */
   url?: string;
   /** The app's name. Apps without one share their sessions and users. */
-  namespace?: string;
-  /** When an existing app switches to `namespace`: a time after the rollout. Text is ISO 8601, and defaults to UTC. */
+  sessionNamespace?: string;
+  /** When an existing app switches to its namespace: a time after the rollout. Text is ISO 8601, and defaults to UTC. */
   namespaceSince?: Date | string;
   /** A client to use for commands. Revocation events still need `url`. */
   client?: RedisClient;
@@ -64,8 +64,10 @@ export interface Options {
   limitPolicy?: 'evict' | 'reject';
   /** Binds a session to the IP address of its login. Requires `middleware()`. */
   bind?: 'off' | 'report' | 'enforce';
-  /** Returns a session's user. The default reads Passport's entry. 0 is a guest until a login. */
+  /** Returns a session's user. The default reads Passport's entry. */
   userFrom?: (session: SessionData) => string | number | null | undefined;
+  /** The results of `userFrom` that mark a guest. The default is `[0]`. */
+  guestIDs?: Array<string | number>;
   /** The cookies to delete at logout: names, or a name with the options for `res.clearCookie`. */
   rememberCookies?: Array<string | { name: string; path?: string; domain?: string; secure?: boolean }>;
   /** Invalidates a user's remember-me tokens. It runs before a helper revokes that user's sessions. */
@@ -168,7 +170,7 @@ export class HoldfastStore extends session.Store {
 
   /**
    * Revokes the sessions of all apps that share the daemon's key prefix, without calling `onRevoke`. Only an
-   * administrator of the daemon may do that, and only without `namespace`. Returns a promise without `done`.
+   * administrator of the daemon may do that, and only without a namespace. Returns a promise without `done`.
    */
   clear(done?: (error?: any, result?: Revocation) => void): any;
 

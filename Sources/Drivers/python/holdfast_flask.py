@@ -28,7 +28,7 @@ from flask.json.tag import TaggedJSONSerializer
 
 from holdfast_sessions import (
     Device, FallbackSession, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, flask_fallback,
-    flask_login_support, flask_users, namespaces, users,
+    flask_guest_cookie, flask_login_support, flask_users, namespaces, users,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
@@ -82,7 +82,7 @@ class Holdfast(SavingInterface):
             lifetime = custom_lifetime(data) or config["PERMANENT_SESSION_LIFETIME"]
             return lifetime.total_seconds() if isinstance(lifetime, timedelta) else float(lifetime)
         data_format = DataFormat(lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds, user_key,
-                                 flask_login_support.USER_KEY)
+                                 flask_login_support.USER_KEY, options.guest_ids)
         self._latest = Configuration(options, client, data_format, previous_store(app) if migrates else None, label)
         self._configurations[app] = self._latest
         app.session_interface = app.extensions["holdfast"] = self
@@ -188,7 +188,7 @@ class Holdfast(SavingInterface):
         """
         state = current_state()
         state.verified_data()
-        state.run(state.lifecycle.adopt_deferred())
+        state.run(state.lifecycle.settle())
         return self._configuration.client.subscription.watch(state.lifecycle.next_id or state.lifecycle.id, callback)
 
     # Names of earlier releases
@@ -253,7 +253,9 @@ class Holdfast(SavingInterface):
     # For Flask
 
     def open_session(self, app: flask.Flask, request: flask.Request) -> Session:
-        session = Session(self, request.cookies.get(self.get_cookie_name(app)))
+        guest_id = flask_guest_cookie.find_id(request.cookies, name := self.get_cookie_name(app))
+        session = Session(self, guest_id or request.cookies.get(name))
+        session._holdfast.lifecycle.unchanged_guest_id = guest_id
         session._holdfast.lifecycle.visitor = _visitor(request)
         # Flask-SocketIO replaces flask.session with a copy, but the helpers and the lock need the original.
         setattr(request, REQUEST_ATTRIBUTE, session._holdfast)

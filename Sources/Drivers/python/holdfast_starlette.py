@@ -87,7 +87,7 @@ class Holdfast:
         self._lifetime = _seconds(lifetime)
         if self._lifetime < 1:
             raise ConfigurationError("The Holdfast setting lifetime must be at least one second.")
-        self._format = DataFormat(_dumps, json.loads, self._idle_seconds, user_key)
+        self._format = DataFormat(_dumps, json.loads, self._idle_seconds, user_key, guest_ids=self._options.guest_ids)
         self._previous = PreviousStore(migrate.database, migrate._key, migrate._decode) if migrate else None
 
     async def load(self, request: HTTPConnection) -> dict[str, Any]:

@@ -32,7 +32,7 @@ class SessionLimitError extends HoldfastError {
 function errorFor(reply, isNamespaced = false) {
   if (reply.startsWith('ERR unknown command')) {
     return new HoldfastError(isNamespaced
-      ? 'ERR the server does not support the option namespace; upgrade holdfastd, or connect to it instead of Redis'
+      ? 'ERR the server does not support namespaces; upgrade holdfastd, or connect to it instead of Redis'
       : 'ERR the server has no session commands; connect to holdfastd instead of Redis');
   }
   const [code] = reply.split(' ', 1);

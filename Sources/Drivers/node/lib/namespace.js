@@ -25,10 +25,10 @@ function unixSeconds(time) {
  * @param {import('../index').Options} options
  * @returns {string | undefined} The argument of SESSION.IN, or undefined for the unnamed namespace.
  */
-function selectorFrom({ namespace, namespaceSince }) {
-  if (!namespaceSince) return namespace || undefined;
-  if (!namespace) throw new TypeError('holdfast-sessions: the option namespaceSince requires the option namespace');
-  return `${namespace}@${unixSeconds(namespaceSince)}`;
+function selectorFrom({ sessionNamespace: name, namespaceSince }) {
+  if (!namespaceSince) return name || undefined;
+  if (!name) throw new TypeError('holdfast-sessions: the option namespaceSince requires the option sessionNamespace');
+  return `${name}@${unixSeconds(namespaceSince)}`;
 }
 
 /**

@@ -30,10 +30,10 @@ function isFallback({ since, read, remove = () => {} }) {
 const RULES = {
   url: ofType('string'),
   client: ['a node-redis or ioredis client', (value) => typeof (value.call ?? value.sendCommand) === 'function'],
-  namespace: ['up to 64 letters, digits, dots, underscores and hyphens, starting with a letter or digit',
+  sessionNamespace: ['up to 64 letters, digits, dots, underscores and hyphens, starting with a letter or digit',
     (value) => value === '' || isNamespace(value)],
-  namespaceSince: ['a Date or ISO 8601 text, such as 2026-03-01T12:00:00Z',
-    (value) => value === '' || unixSeconds(value) > 0],
+  namespaceSince: ['a Date or ISO 8601 text for a time from 2002 to 2285, such as 2026-03-01T12:00:00Z',
+    (value) => value === '' || (unixSeconds(value) >= 1e9 && unixSeconds(value) < 1e10)],
   password: ofType('string'),
   protocol: oneOf(2, 3),
   tls: ofType('object'),
@@ -45,6 +45,7 @@ const RULES = {
   limitPolicy: oneOf('evict', 'reject'),
   bind: oneOf('off', 'report', 'enforce'),
   userFrom: ofType('function'),
+  guestIDs: ['an array', Array.isArray],
   rememberCookies: ['an array', Array.isArray],
   onRevoke: ofType('function'),
   migrate: ['true or { prefix, database }', (value) => ['boolean', 'object'].includes(typeof value)],
@@ -57,10 +58,7 @@ const RULES = {
  * @param {Options} options
  */
 function settingsFrom(options) {
-  // Other stores call their key prefix `namespace`, and earlier releases ignored the option.
-  const hasLeftover = !options.namespaceSince && !RULES.namespace[1](options.namespace ?? '');
-  const given = Object.entries(hasLeftover ? { ...options, namespace: undefined } : options)
-    .filter(([, value]) => value !== undefined && value !== null);
+  const given = Object.entries(options).filter(([, value]) => value !== undefined && value !== null);
   for (const [name, value] of given) {
     if (Object.hasOwn(RULES, name) && !RULES[name][1](value)) {
       throw new TypeError(`holdfast-sessions: the option ${name} must be ${RULES[name][0]}`);
@@ -69,10 +67,6 @@ function settingsFrom(options) {
   const { migrate, ...rest } = /** @type {Options} */ (Object.fromEntries(given));
   for (const what of ignoredOptions({ ...rest, migrate }, Object.keys(RULES))) {
     warnOnce(rest.logger ?? console, `ignoring ${what}`);
-  }
-  if (hasLeftover) {
-    warnOnce(rest.logger ?? console, 'ignoring the option namespace, which is invalid, so this app shares its sessions '
-      + `with other apps; remove it, or use ${RULES.namespace[0]}`);
   }
   // A session that is in both stores could be adopted again after its logout.
   if (migrate && rest.fallback) throw new TypeError('holdfast-sessions: set either migrate or fallback, not both');

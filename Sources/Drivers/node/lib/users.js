@@ -39,7 +39,7 @@ function userName(user) {
 const passportUser = (session) => idOf(session.passport?.user);
 
 /**
- * Many apps mark their guests with the user id 0, so it counts only after a login by Passport or `store.login()`.
+ * A guest id, by default 0, counts as a user only after a login by Passport or `store.login()`.
  * @param {Data} session
  * @param {import('./settings').Settings} settings
  * @param {string} [recorded] The user that Holdfast has for this session.
@@ -48,9 +48,12 @@ const passportUser = (session) => idOf(session.passport?.user);
 function userIn(session, settings, recorded) {
   const found = settings.userFrom(session);
   const user = Number.isNaN(found) ? undefined : userID(found);
-  if (user !== '0' || recorded === '0' || `${passportUser(session)}` === '0') return user;
-  warnOnce(settings.logger, 'userFrom returned 0, which counts as a guest; '
-    + 'return undefined for guests, and call store.login() for a user whose id is 0');
+  const isGuestID = (settings.guestIDs ?? [0]).some((id) => `${id}` === user);
+  if (!isGuestID || recorded === user || `${passportUser(session)}` === user) return user;
+  if (!settings.guestIDs) {
+    warnOnce(settings.logger, 'userFrom returned 0, which counts as a guest; '
+      + 'set guestIDs to [] if it is a real user, or else to [0]');
+  }
   return undefined;
 }
 

@@ -4,7 +4,7 @@
 
 /** @typedef {import('../index').Options} Options */
 
-const USE_NAMESPACE = 'the option namespace keeps apps apart';
+const USE_NAMESPACE = 'the option sessionNamespace keeps apps apart';
 /** The options of connect-redis, with what replaces each. */
 const STOCK_OPTIONS = new Map([
   ['prefix', `${USE_NAMESPACE}, and migrate.prefix finds existing sessions`],
@@ -64,7 +64,7 @@ function* ignoredInAddress(options) {
  * @param {Options} options
  * @returns {Generator<string>}
  */
-function* ignoredWithClient({ client, url, namespace, password, protocol, migrate }) {
+function* ignoredWithClient({ client, url, sessionNamespace, password, protocol, migrate }) {
   if (password && !url) yield 'the option password; set it on the client';
   if (protocol) yield 'the option protocol; set it on the client';
   const database = databaseOf({ client });
@@ -72,7 +72,7 @@ function* ignoredWithClient({ client, url, namespace, password, protocol, migrat
     yield 'the option migrate.database; select that database on the client';
   }
   // The app may need these for its other uses of the client, so a namespace is enough to end the warnings.
-  if (namespace) return;
+  if (sessionNamespace) return;
   if (database) yield `the client's database for native sessions; ${USE_NAMESPACE}`;
   if (/** @type {any} */ (client).options?.keyPrefix) yield `the client's keyPrefix; ${USE_NAMESPACE}`;
 }
@@ -87,6 +87,8 @@ function* ignoredOptions(options, known) {
   for (const name of [...Object.keys(options), ...nested.map((each) => `migrate.${each}`)]) {
     if (STOCK_OPTIONS.has(name)) yield `the connect-redis option ${name}; ${STOCK_OPTIONS.get(name)}`;
     else if (name === 'db' || name === 'database') yield `the database in the option ${name}; ${USE_NAMESPACE}`;
+    // Other stores call their key prefix `namespace`. Treating such a leftover as a name would log everybody out.
+    else if (name === 'namespace') yield `the option namespace; ${USE_NAMESPACE}`;
     else if (!known.includes(name)) yield `the unknown option ${name}; check its spelling`;
   }
   if (options.limitPolicy && !options.limit) yield 'the option limitPolicy; it applies only with limit';

@@ -40,7 +40,7 @@ final class Adoption
         }
         $data = $hasFallback ? $this->askFallback('read', $id) : null;
         $create = fn (string $data, array $options): bool => $this->backend->adopt($id, $data, $options);
-        if ($data !== null && $this->store($data, $create)) {
+        if ($data !== null && $this->store($id, $data, $create)) {
             $this->askFallback('delete', $id);
         }
         return $this->settings->migrate || $hasFallback;
@@ -57,7 +57,7 @@ final class Adoption
         [$database, $key] = [$this->settings->migrateDatabase ?? 0, $this->settings->migratePrefix . $id];
         $value = $this->backend->readKey($database, $key);
         $data = $value === null ? null : $this->format->unwrap($value);
-        $data === null || $this->store($data, fn (string $data, array $options): bool
+        $data === null || $this->store($id, $data, fn (string $data, array $options): bool
             => $this->backend->import($database, $key, ['ID' => [$id], 'DATA' => [$data], 'IFNOTREVOKED' => []]
                 + $options));
     }
@@ -68,18 +68,33 @@ final class Adoption
      * @param Closure(string, array<string, list<string|int>>): bool $create
      * @return bool False if the data is empty or unreadable, and must be left in its store.
      */
-    private function store(#[\SensitiveParameter] string $data, #[\SensitiveParameter] Closure $create): bool
-    {
+    private function store(
+        #[\SensitiveParameter] string $id,
+        #[\SensitiveParameter] string $data,
+        #[\SensitiveParameter] Closure $create
+    ): bool {
         $values = $this->format->decode($data);
         if (!$values) {
             return false;
         }
         [$user, $linked] = [$this->format->userOf($values), new LinkedLogins($this->backend)];
-        $isAdmitted = $this->link($linked, $values, $user);
+        $logins = $this->format instanceof LinkingFormat ? $this->format->loginsOf($values) : [];
+        $users = array_unique([...(array) $user, ...array_values($logins)]);
+        $logouts = new AppLogouts($this->backend, $this->settings);
+        if (($revoked = $logouts->findRevoked($users)) !== null) {
+            // The daemon refuses this as after any other logout, which deletes a previous Redis key.
+            $create($data, ($this->options)($revoked));
+            return true;
+        }
+        $isAdmitted = $this->link($linked, array_diff($users, [$user]));
         if ($isAdmitted && $linked->ids !== []) {
             $data = $this->format->withLinks($data, $linked->ids);
         }
         if (!$isAdmitted || !$create($data, ($this->options)($user))) {
+            $linked->keepOnly([]);
+        } elseif ($logouts->findRevoked($users) !== null) {
+            // A concurrent revocation may have listed the user's sessions before this one existed.
+            $this->backend->destroy($id);
             $linked->keepOnly([]);
         }
         return true;
@@ -88,13 +103,12 @@ final class Adoption
     /**
      * Indexes the logins besides the owner's, and returns false if one of them is refused.
      *
-     * @param array<mixed> $values
+     * @param array<string> $users
      */
-    private function link(LinkedLogins $linked, #[\SensitiveParameter] array $values, ?string $owner): bool
+    private function link(LinkedLogins $linked, array $users): bool
     {
-        $users = $this->format instanceof LinkingFormat ? $this->format->loginsOf($values) : [];
         try {
-            foreach (array_unique(array_diff($users, [$owner])) as $user) {
+            foreach ($users as $user) {
                 if (!$linked->adopt($user, ($this->options)($user))) {
                     return false;
                 }

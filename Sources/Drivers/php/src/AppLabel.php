@@ -16,7 +16,7 @@ final class AppLabel
 
     /** @param list<?string> $secrets The current secret first. Without any, the cookie and database name the app. */
     public function __construct(
-        string $framework,
+        private string $framework,
         #[\SensitiveParameter] array $secrets,
         string $cookie,
         #[\SensitiveParameter] string $url,
@@ -29,6 +29,12 @@ final class AppLabel
     public function current(): string
     {
         return $this->labels[0];
+    }
+
+    /** @return list<string> All of the app's labels, if its framework has automatic revocations. */
+    public function ofAutomaticRevocations(): array
+    {
+        return $this->framework === 'laravel' ? $this->labels : [];
     }
 
     /** Whether a session's `META` names another app. Sessions of earlier releases name none. */

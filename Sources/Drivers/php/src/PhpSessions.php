@@ -34,7 +34,7 @@ final class PhpSessions extends Sessions
         $parsed = new Settings($settings);
         $parsed->idle ??= session_get_cookie_params()['lifetime'] ?: null;
         $parsed->migratePrefix ??= 'PHPREDIS_SESSION:';
-        IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins']);
+        IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins', 'revoke_closed_accounts']);
         IgnoredOptions::ofStockStore($parsed, ['session.save_path' => str_contains(session_save_path(), '://')]);
         parent::__construct(Backends::open($parsed), $parsed);
         $this->handler = new Handler($this->backend, $parsed, $parsed->userKey);

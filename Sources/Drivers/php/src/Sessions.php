@@ -90,19 +90,17 @@ abstract class Sessions
     public function revokeAutomatically(string $user, bool $userExists = true): void
     {
         $this->beginLogout($user, $userExists);
-        try {
-            $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
-        } catch (UnavailableException $error) {
-            // Logouts are exempt from this limit, and losing one is worse than logging out too many.
-            $rows = $error->errorCode() === 'OVERLOADED' ? [] : throw $error;
+        $states = [];
+        if (($own = $this->ownHandles($user)) !== null) {
+            (new AppLogouts($this->backend, $this->settings))->record($user, $states['marker']);
+            // A session may have been adopted before the marker existed.
+            $own = $this->ownHandles($user);
         }
-        $own = array_filter($rows, fn (array $row): bool => !$this->settings->label?->isForeign($row['meta']));
-        if ($own === $rows) {
+        if ($own === null) {
             $this->backend->logoutAll($user, $this->session()?->idFor($user), $this->revocationState);
             return;
         }
-        $states = [];
-        foreach (array_diff(array_column($own, 'handle'), [$this->session()?->handleFor($user)]) as $handle) {
+        foreach (array_diff($own, [$this->session()?->handleFor($user)]) as $handle) {
             $this->backend->kill($user, $handle, $states[$handle]);
         }
         $this->revocationState = in_array('pending', $states, true) ? 'pending' : 'confirmed';
@@ -178,6 +176,19 @@ abstract class Sessions
     protected function warnAboutRememberMe(string $hook): void
     {
         $this->settings->log("a remember-me cookie can log a revoked device in again. Invalidate its token in $hook.");
+    }
+
+    /** @return ?list<string> Null unless the user is known to have a session of another app. */
+    private function ownHandles(string $user): ?array
+    {
+        try {
+            $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
+        } catch (UnavailableException $error) {
+            // Logouts are exempt from this limit, and losing one is worse than logging out too many.
+            return $error->errorCode() === 'OVERLOADED' ? null : throw $error;
+        }
+        $own = array_filter($rows, fn (array $row): bool => !$this->settings->label?->isForeign($row['meta']));
+        return $own === $rows ? null : array_column($own, 'handle');
     }
 
     private function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int

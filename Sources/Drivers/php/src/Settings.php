@@ -40,6 +40,9 @@ final class Settings
     /** A Unix time in seconds. */
     public ?int $since = null;
     public string $userKey = 'user_id';
+    /** @var ?list<string> */
+    public ?array $guestIds = null;
+    public bool $revokeClosedAccounts = true;
     public ?string $clientIp = null;
     public ?string $guard = null;
     public ?Closure $onRevoke = null;
@@ -128,7 +131,7 @@ final class Settings
                 'a number of seconds above 0 and up to 86400',
             ],
             'protocol' => [$integer(2, 3), '2 or 3'],
-            'lock', 'migrate', 'count_failed_logins'
+            'lock', 'migrate', 'count_failed_logins', 'revoke_closed_accounts'
                 => [filter_var($value, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE), 'true or false'],
             'idle', 'absolute' => [$integer(1, PHP_INT_MAX), 'a positive whole number of seconds'],
             'limit' => [$integer(1, 10000), 'a whole number from 1 to 10000'],
@@ -138,6 +141,12 @@ final class Settings
             'remember_cookies' => [
                 is_array($value) && array_filter($value, 'is_string') === $value ? array_values($value) : null,
                 'a list of cookie names',
+            ],
+            'guest_ids' => [
+                is_array($value) && array_filter($value, 'is_scalar') === $value
+                    ? array_map('strval', array_values($value))
+                    : null,
+                'a list of user ids',
             ],
             'fallback' => [$value instanceof Fallback ? $value : null, 'an implementation of ' . Fallback::class],
             'since' => [self::pastTime($value), 'a date (YYYY-MM-DD, UTC) that is not in the future'],
@@ -159,7 +168,8 @@ final class Settings
             $value = empty(DateTimeImmutable::getLastErrors()['warnings']) ? $value : null;
         }
         $time = $value instanceof DateTimeInterface ? $value->getTimestamp() : $value;
-        return is_int($time) && $time >= 0 ? $time : null;
+        // Other numbers are mistakes, such as milliseconds or 20300131.
+        return is_int($time) && $time >= 1e9 && $time < 1e10 ? $time : null;
     }
 
     /** A relative or future date would keep a fallback in use after the daemon has forgotten logouts. */

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Union
 
@@ -21,8 +21,8 @@ MISSING = object()
 @functools.cache
 def warn_about_zero() -> None:
     """Logs once per process."""
-    logger.warning("The user id 0 under user_key (HOLDFAST_USER_KEY) counts as a guest. Use None for guests, and call "
-                   "Holdfast's login() for a user whose id is 0.")
+    logger.warning("The user id 0 under user_key (HOLDFAST_USER_KEY) counts as a guest. Set guest_ids "
+                   "(HOLDFAST_GUEST_IDS) to [] if it is a real user, or else to [0].")
 
 
 @dataclass(frozen=True)
@@ -33,6 +33,7 @@ class DataFormat:
     user_key: UserKey
     # A key that the framework sets only at a login.
     login_key: str | None = None
+    guest_ids: Sequence[object] | None = None
 
     def decode(self, encoded: bytes) -> Data | None:
         """Returns None if the data is unreadable."""
@@ -52,17 +53,20 @@ class DataFormat:
     def user(self, data: Data, owner: str | None = None) -> str | None:
         """Returns the id of the user whom the data identifies.
 
-        Apps mark guests with 0, so that is a user only after the framework's login, or as the session's `owner`.
+        A guest id, by default 0, is a user only after the framework's login, or as the session's `owner`.
         """
         if self.user_key is None:
             return None
         user = self.user_key(data) if callable(self.user_key) else data.get(self.user_key)
-        if str(user) == "0":
-            if owner == "0" or self.login_key in data:
-                return "0"
-            warn_about_zero()
+        name = str(user)
+        if not user and name != "0":
             return None
-        return str(user) if user else None
+        guests = ["0"] if self.guest_ids is None else map(str, self.guest_ids)
+        if name not in guests or name == owner or self.login_key in data:
+            return name
+        if self.guest_ids is None:
+            warn_about_zero()
+        return None
 
     def rebase(self, data: Data, base: Data, stored: Data) -> None:
         """Updates `data` with the changes from `base` to `stored`, except for keys that `data` has changed too."""

@@ -38,7 +38,7 @@ def _on_model(sender: Any, **_: Any) -> None:
 
 
 def _before_save(sender: Any, instance: Any, using: Any = None, update_fields: Any = None, **extra: Any) -> None:
-    if extra.get("raw") or instance.pk is None or not django_checks.has_engine():
+    if extra.get("raw") or instance.pk is None or not _revokes_closed_accounts():
         return
     try:
         _note_changes(sender, instance, using, update_fields)
@@ -75,10 +75,15 @@ def _after_save(instance: Any, created: bool, using: str, update_fields: Any = N
 
 
 def _after_delete(instance: Any, using: str, **_: Any) -> None:
-    if django_checks.has_engine():
+    if _revokes_closed_accounts():
         # Django resets the primary key before the commit. The remember-me hook could save the user again.
         key, sessions = instance.pk, django_caller.sessions()
         _on_commit(lambda: _revoke_if_refused(key, None, sessions), using, key, "a deletion")
+
+
+def _revokes_closed_accounts() -> bool:
+    setting = getattr(settings, "HOLDFAST_REVOKE_CLOSED_ACCOUNTS", None)
+    return django_checks.has_engine() and (setting is None or bool(setting))
 
 
 def _saves_password(update_fields: Any) -> bool:

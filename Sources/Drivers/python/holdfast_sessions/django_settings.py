@@ -54,7 +54,10 @@ def _client(
 def _warn_of_ignored_settings() -> None:
     names = [name for name in dir(settings)
              if name.startswith(("HOLDFAST_", "SESSION_")) and getattr(settings, name, None) is not None]
-    ignored.check_settings(names, ("HOLDFAST_COUNT_FAILED_LOGINS", "HOLDFAST_MIGRATE_FROM"))
+    ignored.check_settings(
+        names, ("HOLDFAST_COUNT_FAILED_LOGINS", "HOLDFAST_MIGRATE_FROM", "HOLDFAST_REVOKE_CLOSED_ACCOUNTS"))
+    if "HOLDFAST_GUEST_IDS" in names:
+        ignored.warn("HOLDFAST_GUEST_IDS", "Django stores no user id for guests.")
     if "HOLDFAST_FALLBACK" in names:
         # The fallback's engine may still need its settings.
         return

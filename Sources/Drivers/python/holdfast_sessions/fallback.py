@@ -10,6 +10,7 @@ from typing import Any
 
 import redis
 
+from . import app_logouts
 from .data import Data, DataFormat
 from .errors import error_code, is_unknown_option, logger
 from .operation import SESSION_ID, Command, Operation, fields, send, text
@@ -37,11 +38,9 @@ class FallbackSession:
 
 @dataclass(frozen=True)
 class GuestCookie(FallbackSession):
-    """A cookie that several visitors can have, so each adoption gets a random id.
+    """A cookie that several visitors can have, so each adoption gets a random id."""
 
-    It is adopted at its first change. Otherwise, a request that only reads would replace a concurrent request's cookie.
-    """
-
+    #: Differs from `id` if an app's own hook has replaced that.
     random_id: str | None = field(default=None, repr=False)
 
 
@@ -50,26 +49,9 @@ def find(hook: Callable[[str], Any], cookie: str) -> Operation[FallbackSession |
     return found
 
 
-def can_defer(found: FallbackSession, data_format: DataFormat) -> Operation[bool]:
-    """Returns whether the request may use the cookie's data without adopting it."""
-    if not isinstance(found, GuestCookie) or data_format.user(found.data) is not None:
-        return False
-    # An app's own hook may have changed the result of ours.
-    if (found.user, found.id, found.delete, found.login) != (None, found.random_id, None, None):
-        return False
-    try:
-        # Only an adoption reveals a logout of everybody. The daemon stores this fixed id once in 30 days.
-        yield from send("SESSION.CREATE", "probe", "ID", _digest("probe"), "IFNOTREVOKED", "IDLE", 1, "ABSOLUTE", 1,
-                        ignore=("IDTAKEN",))
-    except redis.ResponseError as error:
-        if error_code(error) != "NOSESSION" and not is_unknown_option(error):
-            raise
-        return False
-    return True
-
-
 def adopt(
-    found: FallbackSession | None, cookie: str, data_format: DataFormat, options: Callable[[Data], list[Any]]
+    found: FallbackSession | None, cookie: str, data_format: DataFormat, options: Callable[[Data], list[Any]],
+    labels: list[str],
 ) -> Operation[str]:
     """Returns the id to read next. Even if the hook found nothing, a concurrent request may have adopted the cookie."""
     if found is None:
@@ -81,9 +63,9 @@ def adopt(
     try:
         if found.login is not None and not (yield from _claim(found.login, session_id)):
             return session_id
-        yield from send(
-            "SESSION.CREATE", data_format.dumps(found.data), "ID", session_id, *(["USER", user] if user else []),
-            "IFNOTREVOKED", *options(found.data), ignore=("IDTAKEN", "NOSESSION"))
+        yield from app_logouts.guard(labels, user, session_id, lambda owner: send(
+            "SESSION.CREATE", data_format.dumps(found.data), "ID", session_id, *owner,
+            "IFNOTREVOKED", *options(found.data), ignore=("IDTAKEN", "NOSESSION")))
     except redis.ResponseError as error:
         if is_unknown_option(error):
             raise redis.ResponseError(_OLD_DAEMON) from error

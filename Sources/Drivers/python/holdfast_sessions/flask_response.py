@@ -2,13 +2,14 @@
 """Ends a Flask request: saves the session, sets its cookies and answers the driver's errors."""
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import flask
 from flask.sessions import SessionInterface, SessionMixin
 
-from . import flask_login_support
+from . import flask_guest_cookie, flask_login_support
 from .data import custom_lifetime
 from .errors import error_page, is_outage
 from .flask_state import Session, context_id, cookie_lifetime, find_state
@@ -68,10 +69,22 @@ class SavingInterface(SessionInterface):
             response.headers.setlist("Set-Cookie", [
                 header for header in response.headers.getlist("Set-Cookie")
                 if not lifecycle.withholds_cookie(header, flask_login_support.cookie_name())])
+        sent: Mapping[str, str] = flask.request.cookies if flask.has_request_context() else {}
+        guest_name, guest_id = name + flask_guest_cookie.SUFFIX, flask_guest_cookie.find_id(sent, name)
+        keeps_guest_cookie = False
         if lifecycle.deletes_cookie:
             response.delete_cookie(name, **attributes)
-        elif lifecycle.id is not None and (resends or lifecycle.has_new_id):
+        elif lifecycle.id is None:
+            keeps_guest_cookie = guest_id is not None
+        elif lifecycle.id == lifecycle.unchanged_guest_id and not resends:
+            keeps_guest_cookie = True
+            if lifecycle.cookie and lifecycle.has_new_id:
+                response.set_cookie(guest_name, flask_guest_cookie.value(lifecycle.cookie, lifecycle.id),
+                                    expires=self.get_expiration_time(app, session), **attributes)
+        elif resends or lifecycle.has_new_id or guest_id:
             response.set_cookie(name, lifecycle.id, expires=self.get_expiration_time(app, session), **attributes)
+        if guest_name in sent and not keeps_guest_cookie:
+            response.delete_cookie(guest_name, **attributes)
         if lifecycle.deletes_remember_cookies:
             flask_login_support.delete_cookie(response)
             for cookie in lifecycle.options.remember_cookies:

@@ -38,9 +38,7 @@ class Lifecycle(SessionWriter):
         if self.is_detached:
             return False
         if self.id is None:
-            if not data:
-                self._has_ended |= self._is_deferred
-            elif not self._is_deferred or even_if_unchanged or self._format.dumps(data) != self._base:
+            if data:
                 yield from self.create(data)
             return True
         encoded = self._format.dumps(data)
@@ -50,6 +48,7 @@ class Lifecycle(SessionWriter):
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
             return (yield from self._regenerate(random_id(), data, identity, self._device_arguments))
         is_stored = yield from self._update(data, encoded)
+        self.unchanged_guest_id = None
         # An anonymous session's new id may belong to a login that only the app knows about.
         self._is_provisional |= self.has_new_id and self.user is None
         return is_stored
@@ -81,16 +80,9 @@ class Lifecycle(SessionWriter):
         arguments = self._login_arguments(data) if user else self._new_session_arguments(data)
         yield from self._create(self._new_id(), data, user, arguments)
 
-    def adopt_deferred(self) -> Operation[None]:
-        """Stores a session that is still only in the fallback's cookie, because the app needs its id."""
-        yield from self.settle()
-        if self._is_deferred:
-            yield from self.create(self._format.loads(self._base))
-            self._is_provisional = False
-
     def final_id(self, data: Data) -> Operation[str]:
         """Returns the id that the session has once this data is saved."""
-        yield from self.adopt_deferred()
+        yield from self.settle()
         if self.next_id:
             return self.next_id
         if self.id and (self.has_explicit_login or not self.changes_identity(data)):
@@ -177,7 +169,7 @@ class Lifecycle(SessionWriter):
         `relabels` replaces the metadata of a login, including any that the app has stored.
         """
         self._promised_id = None
-        yield from self.adopt_deferred()
+        yield from self.settle()
         if self.id is not None:
             relabels &= bool(self.user and self.visitor.user_agent) and not self.is_lookup
             yield from self._change_id(
@@ -228,6 +220,4 @@ class Lifecycle(SessionWriter):
         if self.id is not None:
             self.is_detached = not (yield from self.destroy(self.id))
             self._has_ended = True
-        self._has_ended |= self._is_deferred
-        self._is_deferred = False
         self.id = self.user = self._anonymous_data = None

@@ -8,6 +8,7 @@ from typing import Any
 
 import redis
 
+from . import app_logouts
 from .data import Data, DataFormat
 from .errors import error_code, logger
 from .operation import Operation, send
@@ -20,7 +21,9 @@ class PreviousStore:
     key: Callable[[str], str | None]
     decode: Callable[[bytes], Any]
 
-    def adopt(self, session_id: str, data_format: DataFormat, options: Callable[[Data], list[Any]]) -> Operation[bool]:
+    def adopt(
+        self, session_id: str, data_format: DataFormat, options: Callable[[Data], list[Any]], labels: list[str]
+    ) -> Operation[bool]:
         """Imports a session under its existing id. Returns whether the id is worth reading again."""
         key = self.key(session_id)
         if key is None:
@@ -40,9 +43,9 @@ class PreviousStore:
             return False
         user = data_format.user(data)
         try:
-            yield from send(
-                "SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *(["USER", user] if user else []),
-                "IFNOTREVOKED", *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN"))
+            yield from app_logouts.guard(labels, user, session_id, lambda owner: send(
+                "SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *owner,
+                "IFNOTREVOKED", *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN")))
         except redis.ResponseError as error:
             if error_code(error) != "TOOBIG":
                 raise

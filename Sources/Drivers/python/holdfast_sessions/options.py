@@ -35,6 +35,7 @@ SETTING_NAMES = {
     "fallback_since": "HOLDFAST_FALLBACK_SINCE",
     "namespace": "HOLDFAST_NAMESPACE",
     "namespace_since": "HOLDFAST_NAMESPACE_SINCE",
+    "guest_ids": "HOLDFAST_GUEST_IDS",
 }
 
 
@@ -57,6 +58,7 @@ class Options:
     fallback_since: date | str | None = None
     namespace: str | None = None
     namespace_since: date | str | None = None
+    guest_ids: Sequence[object] | None = None
 
     def __post_init__(self) -> None:
         _require("url", isinstance(self.url, (str, os.PathLike)) and self.url != "", "a socket path or a URL")
@@ -71,6 +73,7 @@ class Options:
         names = self.remember_cookies
         is_list = isinstance(names, (list, tuple)) and all(isinstance(name, str) for name in names)
         _require("remember_cookies", is_list, "a list of cookie names")
+        _require("guest_ids", self.guest_ids is None or isinstance(self.guest_ids, (list, tuple)), "a list of user ids")
         hook = self.invalidate_remember_tokens
         _require("invalidate_remember_tokens", hook is None or callable(hook), "a function")
         _require("fallback", self.fallback is None or callable(self.fallback), "a function")

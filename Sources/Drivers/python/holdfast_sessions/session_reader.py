@@ -21,18 +21,18 @@ class SessionReader(SessionState):
         """Returns the session's data, which is empty if the id is unknown."""
         found, is_missing = yield from self._read()
         if is_missing and self.id and self._previous and SESSION_ID.fullmatch(self.id):
-            if (yield from self._previous.adopt(self.id, self._format, self._adoption_arguments)):
+            if (yield from self._previous.adopt(
+                    self.id, self._format, self._adoption_arguments, self.revocation_labels())):
                 found, is_missing = yield from self._read()
         if is_missing and self.id and (hook := self.options.active_fallback):
             record = yield from fallback.find(hook, self.id)
-            if record and (yield from fallback.can_defer(record, self._format)):
-                self.forget()
-                self._note_stored(record.data, self._format.dumps(record.data))
-                self._is_deferred = self._is_loaded = True
-                return record.data
-            self.id = yield from fallback.adopt(record, self.id, self._format, self._adoption_arguments)
+            self.id = yield from fallback.adopt(
+                record, self.id, self._format, self._adoption_arguments, self.revocation_labels())
             found, _ = yield from self._read()
-            self._is_renamed = bool(found) and self.has_new_id
+            if isinstance(record, fallback.GuestCookie) and record.id == record.random_id:
+                self.unchanged_guest_id = self.id
+            else:
+                self._is_renamed = bool(found) and self.has_new_id
         data = self._format.decode(found[0]) if found else None
         if found and data is not None:
             self._note_read(found, data)
@@ -74,7 +74,8 @@ class SessionReader(SessionState):
         """Adopts any session of the fallback store, without this visitor's details. Returns its id."""
         hook = self.options.active_fallback
         record = (yield from fallback.find(hook, cookie)) if hook else None
-        return (yield from fallback.adopt(record, cookie, self._format, self._lookup_arguments))
+        return (yield from fallback.adopt(
+            record, cookie, self._format, self._lookup_arguments, self.revocation_labels()))
 
     def _read(self) -> Operation[tuple[list[Any] | None, bool]]:
         """Returns the session's fields, and whether the previous store could have the session instead."""

@@ -40,13 +40,15 @@ class SessionState:
         # Returns the user who is logged in to the request that makes the lookup.
         self.viewer: Callable[[], str | None] = lambda: None
         self.is_discarded = False
+        # The id of a session that still has the data of the `GuestCookie` from which it was adopted.
+        self.unchanged_guest_id: str | None = None
+        # Returns the labels under which the app's automatic revocations can have barred a user from migration.
+        self.revocation_labels: Callable[[], list[str]] = list
         self._format = data_format
         self._previous = previous
         self._label = label
         # The id that the app has been told, for a session that the next save creates or logs in.
         self._promised_id: str | None = None
-        # The data is still only in the fallback's cookie.
-        self._is_deferred = False
         self._is_loaded = False
         # The id was already superseded at the first read, so this request has seen none of the session's data.
         self._was_superseded = False
@@ -102,7 +104,6 @@ class SessionState:
     def forget(self) -> None:
         """Treats the id as unknown."""
         self.id = self.user = self._identity = self._anonymous_data = None
-        self._is_deferred = False
 
     def snapshot(self) -> dict[str, Any]:
         """The attributes that a copy of the session needs to save its changes. A pending login stays the original's."""

@@ -41,7 +41,7 @@ class SessionWriter(SessionReader):
         yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
         self.id, self._version, self.user = session_id, 1, user
         self.is_detached, self._was_superseded, self._is_loaded = False, False, True
-        self._is_provisional, self._is_deferred = True, False
+        self._is_provisional = True
         self._note_stored(data, encoded)
 
     def _update(self, data: Data, encoded: bytes) -> Operation[bool]:

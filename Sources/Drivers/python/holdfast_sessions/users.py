@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, Optional, TypedDict
 
 import redis
 
-from . import pending_logins
+from . import app_logouts, pending_logins
 from .errors import error_code, logger
 from .operation import Operation, fields, get_from_any_address, send, text
 from .options import Options
@@ -91,17 +91,14 @@ def revoke_all(user: object, except_id: str | None) -> Operation[Revocation]:
     return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))
 
 
-def revoke_own(user: object, except_id: str | None, labels: Collection[str]) -> Operation[Revocation]:
+def revoke_own(user: object, except_id: str | None, labels: Sequence[str]) -> Operation[Revocation]:
     """Like `revoke_all`, but spares sessions with another app's label, where the same id can mean another user."""
-    try:
-        listed = yield from devices(user, None)
-    except redis.ResponseError as error:
-        if error_code(error) != "OVERLOADED":
-            raise
-        # Logouts are exempt from this limit, and losing one is worse than logging out too many.
-        listed = []
-    own = [device["handle"] for device in listed if _meta_field(device["meta"], "app") in (None, *labels)]
-    if len(own) == len(listed):
+    own = yield from _own_handles(user, labels)
+    if own is not None:
+        yield from revoke_all(app_logouts.marker_user(labels[0], user_id(user)), None)
+        # A session may have been adopted before the marker existed.
+        own = yield from _own_handles(user, labels)
+    if own is None:
         return (yield from revoke_all(user, except_id))
     kept = (yield from get_from_any_address(except_id, "NOTOUCH", "FULL")) if except_id else None
     kept_handle, results = text(fields(kept)[11]) if kept else None, []
@@ -109,6 +106,19 @@ def revoke_own(user: object, except_id: str | None, labels: Collection[str]) -> 
         if handle != kept_handle:
             results.append((yield from revoke(user, handle)))
     return combine(results)
+
+
+def _own_handles(user: object, labels: Sequence[str]) -> Operation[list[str] | None]:
+    """Returns None unless the user is known to have a session of another app."""
+    try:
+        listed = yield from devices(user, None)
+    except redis.ResponseError as error:
+        if error_code(error) != "OVERLOADED":
+            raise
+        # Logouts are exempt from this limit, and losing one is worse than logging out too many.
+        return None
+    own = [device["handle"] for device in listed if _meta_field(device["meta"], "app") in (None, *labels)]
+    return own if len(own) < len(listed) else None
 
 
 def _revocation(reply: Any) -> Revocation:

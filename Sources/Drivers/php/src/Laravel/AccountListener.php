@@ -65,7 +65,7 @@ final class AccountListener
             return;
         }
         self::afterCommit($user, false, static function (string $name) use ($user): void {
-            if (!self::canLogIn($user, $name)) {
+            if (app(Settings::class)->revokeClosedAccounts && !self::canLogIn($user, $name)) {
                 app(Sessions::class)->revokeAutomatically($name, false);
                 LaravelSessions::openStore()?->logOut($name);
             }

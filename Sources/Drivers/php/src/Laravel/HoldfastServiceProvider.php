@@ -42,7 +42,7 @@ final class HoldfastServiceProvider extends ServiceProvider
             $settings->guard ??= $guard;
             $settings->logger ??= static fn (string $message) => app('log')->error($message);
             $settings->label = LaravelLabel::ofRunningApp($settings);
-            IgnoredOptions::among($settings, $values, ['user_key', 'client_ip']);
+            IgnoredOptions::among($settings, $values, ['user_key', 'guest_ids', 'client_ip']);
             return $settings;
         });
         $this->app->singleton(Backend::class, static fn (Container $app) => Backends::open($app[Settings::class]));

@@ -233,7 +233,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $isOpaque = !$this->isNative || !PhpSerializer::isSupported() || !Caller::isDirect();
         // The app can change the cookie's name until the session starts.
         $this->settings->label ??= new AppLabel('php', [], (string) ini_get('session.name'), $this->settings->url);
-        $format = new NativeFormat($this->userKey, $isOpaque);
+        $format = new NativeFormat($this->userKey, $isOpaque, $this->settings);
         $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
         // Even a long-lived worker has to close PHP's session before its next request.
         $this->session->lock->isRenewed = $this->session->lock->isRenewed || $this->isNative;
@@ -318,7 +318,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     /** @param array<mixed> $values */
     private function userOf(array $values, ?string $owner): ?string
     {
-        return (new NativeFormat($this->userKey))->userOf($values, $owner);
+        return (new NativeFormat($this->userKey, false, $this->settings))->userOf($values, $owner);
     }
 
     private static function requestTime(): mixed

@@ -9,16 +9,20 @@ namespace Holdfast\Native;
 use Holdfast\Changes;
 use Holdfast\MergingFormat;
 use Holdfast\PhpSerializer;
+use Holdfast\Settings;
 
 /** @internal The format of PHP's session extension. A read instantiates no objects, because PHP decodes it again. */
 final class NativeFormat implements MergingFormat
 {
     /** Apps store these for visitors who are not logged in. As one user, such visitors would evict each other. */
-    private const GUEST_MARKERS = ['', '0', '-1'];
+    private const DEFAULT_GUEST_IDS = ['0', '-1'];
 
     /** @param bool $isOpaque Whether another layer encodes the data, so that it cannot be checked. */
-    public function __construct(private ?string $userKey, private bool $isOpaque = false)
-    {
+    public function __construct(
+        private ?string $userKey,
+        private bool $isOpaque = false,
+        private ?Settings $settings = null,
+    ) {
     }
 
     public function decode(string $data): ?array
@@ -35,7 +39,15 @@ final class NativeFormat implements MergingFormat
             $user = unserialize(serialize($user));
         }
         $name = is_int($user) || is_string($user) || $user instanceof \Stringable ? (string) $user : '';
-        return $name !== $owner && in_array($name, self::GUEST_MARKERS, true) ? null : $name;
+        $guests = $this->settings?->guestIds;
+        $isGuest = $name !== $owner && in_array($name, $guests ?? self::DEFAULT_GUEST_IDS, true);
+        if ($isGuest && $guests === null) {
+            $this->settings?->logDaily(
+                "the user id $name counts as a guest. Set \"guest_ids\" to [] for a real user, or else to [$name].",
+                $_SERVER['DOCUMENT_ROOT'] ?? ''
+            );
+        }
+        return $isGuest || $name === '' ? null : $name;
     }
 
     /** Fails if both changed the same key, because code that relies on PHP's lock must not lose an update. */

@@ -64,7 +64,8 @@ final class StorageFactory implements SessionStorageFactoryInterface
         $settings->logger ??= $logger === null ? null : static fn (string $message) => $logger->error($message);
         $cookie = $options['name'] ?? session_name();
         $settings->label = new AppLabel('symfony', [self::secret($parameters)], $cookie, $settings->url);
-        IgnoredOptions::among($settings, $values, ['guard', 'user_key', 'client_ip', 'on_revoke']);
+        $unused = ['guard', 'user_key', 'guest_ids', 'client_ip', 'on_revoke', 'revoke_closed_accounts'];
+        IgnoredOptions::among($settings, $values, $unused);
         IgnoredOptions::among($settings, $options, ['sid_length', 'sid_bits_per_character']);
         IgnoredOptions::ofStockStore($settings, ['handler_id' => $hasHandler]);
         return $settings;

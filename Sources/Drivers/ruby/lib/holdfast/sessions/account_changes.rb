@@ -30,11 +30,13 @@ module Holdfast
 
         # The request keeps its flash and its other logins. `on_revoke` is not called, because it may expect the record
         # to exist, and Devise refuses the remember-me cookies anyway.
-        def closed(user) = revoke(user, invalidates_tokens: false) { |visit, names| visit.remove_logins(names) }
+        def closed(user)
+          revoke(user, invalidates_tokens: false) { |visit, names| visit.remove_logins(names) } if revokes_closed?
+        end
 
         # Compares with the stored record, because an app's condition can be false for other reasons, as in a job.
         def deactivating?(user)
-          return false unless user.has_changes_to_save? && indexed?(user) && inactive?(user)
+          return false unless user.has_changes_to_save? && revokes_closed? && indexed?(user) && inactive?(user)
 
           !inactive?(user.class.base_class.unscoped.find(user.id_in_database))
         rescue ::ActiveRecord::RecordNotFound
@@ -51,6 +53,8 @@ module Holdfast
         end
 
         private
+
+        def revokes_closed? = Helpers.configured? && Helpers.client_for(nil).settings[:revoke_closed_accounts]
 
         def locked_by_failures?(user)
           user.try(:access_locked?) && user.respond_to?(:failed_attempts) && user.send(:attempts_exceeded?)

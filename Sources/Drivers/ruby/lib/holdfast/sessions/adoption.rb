@@ -11,6 +11,7 @@ module Holdfast
     class Adoption
       def initialize(client, id, data, user = nil)
         @client = client
+        @logouts = AppLogouts.new(client)
         @id = id
         @data = JSON.parse(Payload.generate(data)).compact.except(*Payload::OWN_KEYS)
         IndifferentHash.warn_about_keys(data, client.settings) if data.is_a?(Hash)
@@ -22,7 +23,7 @@ module Holdfast
         links = @other_users.to_h { |user| [user, link_id(user)] }
         created = link(links, **attributes)
         data = created && links.any? ? @data.merge(Payload::LOGINS_KEY => links) : @data
-        result = yield JSON.generate(data), @user
+        result = @logouts.guard(@id, @user) { |owner| yield JSON.generate(data), owner }
         created.each { |id| @client.destroy(id) } if created&.any? && !@client.look_up(@id)
         result
       end
@@ -36,7 +37,8 @@ module Holdfast
       def link(links, idle:, **attributes)
         idle = LinkedLogins.outlasting(idle)
         links.filter_map do |user, id|
-          id if @client.adopt(LinkedLogins::DATA, id:, user:, idle:, **attributes) == :created
+          result = @logouts.guard(id, user) { @client.adopt(LinkedLogins::DATA, id:, user: _1, idle:, **attributes) }
+          id if result == :created
         end
       rescue UnknownOptionError
         nil

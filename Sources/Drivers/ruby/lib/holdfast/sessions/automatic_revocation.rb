@@ -13,14 +13,23 @@ module Holdfast
       end
 
       def revoke(user)
-        own, foreign = shared_sessions(user).partition { |device| own?(device) }
-        return @client.log_out_all(user, except: @kept&.id_for(user)) if foreign.empty?
+        if own_handles(user)
+          AppLogouts.new(@client).record(user)
+          # A session may have been adopted before the marker existed.
+          handles = own_handles(user)
+        end
+        return @client.log_out_all(user, except: @kept&.id_for(user)) unless handles
 
-        handles = own.map { |device| device[:handle] } - [@kept&.handle_for(user)]
-        Revocation.sum(handles.map { |handle| @client.kill(user, handle) })
+        Revocation.sum((handles - [@kept&.handle_for(user)]).map { |handle| @client.kill(user, handle) })
       end
 
       private
+
+      # Returns nil unless the user is known to have a session of another app.
+      def own_handles(user)
+        own, foreign = shared_sessions(user).partition { |device| own?(device) }
+        own.map { |device| device[:handle] } if foreign.any?
+      end
 
       def shared_sessions(user)
         @client.settings.namespace&.started? ? [] : @client.list(user)

@@ -36,7 +36,7 @@ module Holdfast
         raise unless prefix && e.message.start_with?('ERR unknown command')
 
         # The reply can quote the session id.
-        raise Error, 'ERR the server does not support the option namespace; upgrade holdfastd', cause: nil
+        raise Error, 'ERR the server does not support namespaces; upgrade holdfastd', cause: nil
       end
 
       # Like Connection#subscribe, for this client's namespace.

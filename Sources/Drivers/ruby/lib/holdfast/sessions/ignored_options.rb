@@ -8,21 +8,22 @@ module Holdfast
       # The options that Rack and Rails' cookie jar read.
       RACK_OPTIONS = %i[key path domain tld_length expire_after max_age expires secure assume_ssl httponly http_only
                         same_site partitioned defer renew skip drop sidbits secure_random cookie_only].freeze
-      KEY_PREFIX = 'ignoring the option namespace, which is invalid or looks like the key prefix of another store, ' \
-                   'so this app shares its sessions with other apps; remove it, or name the app, as in "shop"'
-      DATABASE = "ignoring the URL's database number; set the option namespace to keep this app's sessions apart"
+      ADVICE = "set the option session_namespace to keep this app's sessions apart"
+      KEY_PREFIX = "ignoring the option namespace, which is the key prefix of other stores; #{ADVICE}".freeze
+      DATABASE = "ignoring the URL's database number; #{ADVICE}".freeze
 
       def self.warnings(options, settings)
         ignored = unused(options, settings).map { |name| "the option #{name}" } + url_parts(settings.uri)
         warnings = ignored.map { |subject| "ignoring #{subject}, which has no effect here; remove it" }
-        warnings << KEY_PREFIX if options[:namespace] && options[:namespace] != '' && !settings.namespace
+        warnings << KEY_PREFIX if options[:namespace]
         warnings << DATABASE if settings.url_database
         warnings
       end
 
       def self.unused(options, settings)
-        used = Settings::OPTIONS.keys + RACK_OPTIONS
+        used = Settings::OPTIONS.keys + RACK_OPTIONS + [:namespace]
         used -= [:socket] if settings[:url]
+        used -= [:guest_ids] unless settings[:user_from]
         used -= [:since] unless settings[:fallback]
         used -= [:ssl_params] unless settings.address.start_with?('rediss:')
         options.compact.keys - used

@@ -6,11 +6,11 @@ require 'time'
 
 module Holdfast
   module Sessions
-    # The options `namespace` and `namespace_since`.
+    # The options `session_namespace` and `namespace_since`. Other stores call their key prefix `namespace`, and
+    # treating such a leftover as a name would log everybody out.
     class Namespace
       NAME = /\A[A-Za-z0-9][A-Za-z0-9._-]{0,63}\z/
       TIME = /\A\d{4}-\d\d-\d\d(T\d\d:\d\d.*)?\z/
-      COMMON_KEY_PREFIXES = %w[sess session sessions].freeze
 
       attr_reader :name
 
@@ -18,17 +18,13 @@ module Holdfast
       def self.parse(name, since)
         return new(name.to_s, since) unless since.to_s.empty?
 
-        new(name.to_s, nil) if name && !key_prefix?(name.to_s)
+        new(name.to_s, nil) if name && name != ''
       end
-
-      # Other stores call their key prefix `namespace`, and earlier releases ignored the option. Treating such a
-      # leftover as a name would log everybody out, or keep the app from starting.
-      def self.key_prefix?(text) = !NAME.match?(text) || COMMON_KEY_PREFIXES.include?(text)
 
       def initialize(name, since)
         unless NAME.match?(name)
-          raise ArgumentError, 'holdfast-sessions: the option namespace_since must come with a namespace of 1 to 64 ' \
-                               'letters, digits, dots, underscores or hyphens that starts with a letter or a digit'
+          raise ArgumentError, 'holdfast-sessions: the option session_namespace must be 1 to 64 letters, digits, ' \
+                               'dots, underscores or hyphens, starting with a letter or a digit'
         end
 
         @name = name
@@ -38,7 +34,10 @@ module Holdfast
       # The argument of SESSION.IN.
       def selector = [name, @since].compact.join('@')
 
-      # Until then, the daemon keeps the app's sessions in the unnamed namespace.
+      # Whether the app was or still is in the unnamed namespace.
+      def adopts? = !@since.nil?
+
+      # Until the switch, the daemon keeps the app's sessions in the unnamed namespace.
       def started? = Time.now.to_i >= @since.to_i
 
       private

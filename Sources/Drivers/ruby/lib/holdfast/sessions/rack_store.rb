@@ -3,7 +3,7 @@
 
 # Rack middleware for Holdfast's native sessions. It takes Rack's cookie options and those in README.md.
 #
-#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', namespace: 'shop', secure: true, same_site: :lax
+#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', session_namespace: 'shop', secure: true, same_site: :lax
 class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   extend Holdfast::Sessions::Helpers
 

@@ -18,13 +18,15 @@ module Holdfast
       positive = ['a positive number', ->(value) { value.respond_to?(:to_f) && value.to_f.positive? }]
       text = ['a string', ->(value) { value.is_a?(String) || value.respond_to?(:to_path) }]
       callable = ['a lambda', ->(value) { value.respond_to?(:call) }]
+      boolean = ['true or false', ->(value) { [true, false].include?(value) }]
+      array = ['an array', ->(value) { value.is_a?(Array) }]
       one_of = ->(*values) { ["one of #{values.join(', ')}", ->(value) { values.include?(value.to_s) }] }
 
       # Each option's default, its description for an error message, and its check. Namespace checks its own.
       OPTIONS = {
         url: [nil, *text],
         socket: [DEFAULT_SOCKET, *text],
-        namespace: [nil],
+        session_namespace: [nil],
         namespace_since: [nil],
         password: [nil, *text],
         protocol: [2, *one_of.call('2', '3')],
@@ -36,10 +38,12 @@ module Holdfast
         limit: [nil, 'an integer from 1 to 10000', ->(value) { value.is_a?(Integer) && value.between?(1, 10_000) }],
         limit_policy: [:evict, *one_of.call('evict', 'reject')],
         bind: [:off, *one_of.call('off', 'report', 'enforce')],
-        indifferent_keys: [nil, 'true or false', ->(value) { [true, false].include?(value) }],
+        indifferent_keys: [nil, *boolean],
         user_from: [nil, *callable],
+        guest_ids: [nil, *array],
+        revoke_closed_accounts: [true, *boolean],
         failed_login_user: [nil, *callable],
-        remember_cookies: [[], 'an array', ->(value) { value.is_a?(Array) }],
+        remember_cookies: [[], *array],
         on_revoke: [nil, *callable],
         migrate: [false, 'true or a hash with namespace and database', lambda { |value|
           value.is_a?(Hash) ? (value.keys - %i[namespace database]).empty? : [true, false].include?(value)
@@ -69,7 +73,7 @@ module Holdfast
           [name, value]
         end
         @endpoint = parse_address unless memory?
-        @namespace = Namespace.parse(self[:namespace], self[:namespace_since])
+        @namespace = Namespace.parse(self[:session_namespace], self[:namespace_since])
         IgnoredOptions.warnings(options, self).each { |message| warn_once(message) }
         return if self[:since] || !self[:fallback]
 
@@ -136,10 +140,9 @@ module Holdfast
           ssl_params: self[:ssl_params] }.compact
       end
 
-      # The users who are logged in according to a session's data, in the order of their logins. Apps mark
-      # guests with the number 0, so `user_from` must return a real user 0 as text.
-      def users_in(data, guests: [0])
-        users = self[:user_from] ? [self[:user_from].call(data)] - guests : WardenSupport.users_in(data)
+      # The users who are logged in according to a session's data, in the order of their logins.
+      def users_in(data, guests: self[:guest_ids])
+        users = self[:user_from] ? without_guest(self[:user_from].call(data), guests) : WardenSupport.users_in(data)
         users.select(&:itself).map(&:to_s).reject(&:empty?).uniq
       end
 
@@ -170,6 +173,13 @@ module Holdfast
       end
 
       private
+
+      def without_guest(user, guests)
+        if guests.nil? && user.eql?(0)
+          warn_once('the user id 0 counts as a guest; set guest_ids to [] if it is a real user, or else to [0]')
+        end
+        [user] - (guests || [0])
+      end
 
       def parse_address
         return { path: address } unless address.empty? || address.include?(':/')

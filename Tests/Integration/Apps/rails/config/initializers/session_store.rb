@@ -6,7 +6,7 @@ if ENV.key?('APP_COOKIE_STORE')
 else
   Rails.application.config.session_store(
     :holdfast,
-    url: ENV.fetch('APP_URL'), namespace: 'shop', indifferent_keys: true,
+    url: ENV.fetch('APP_URL'), session_namespace: 'shop', indifferent_keys: true,
     key: '_app_session', same_site: :lax,
     on_revoke: ->(id) { User.where(id:).update_all(remember_created_at: nil) },
     fallback: Holdfast::Sessions::CookieStoreFallback.new('_app_session'), since: Date.today

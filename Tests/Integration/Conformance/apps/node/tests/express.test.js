@@ -281,6 +281,14 @@ test('guests with a marker in place of a user id keep their carts', async (t) =>
   }
 });
 
+test('guestIDs replaces the default marker', async (t) => {
+  for (const [guestIDs, id, count] of [[[], 0, 1], [[0], '0', 0], [['guest'], 'guest', 0]]) {
+    const { store, browser, logs } = await site(t, { url: 'memory://', guestIDs, userFrom: (data) => data.userID });
+    await browser().visit(put('userID', id));
+    assert.deepEqual([(await store.logoutEverywhere(id)).count, logs], [count, []]);
+  }
+});
+
 test('a guest with the user id 0 is adopted without a user', async (t) => {
   const [client, data] = [await connect(t), { cookie: {}, userID: 0 }];
   for (const options of [{ migrate: true }, { fallback: { since: new Date(), read: () => ({ data }) } }]) {

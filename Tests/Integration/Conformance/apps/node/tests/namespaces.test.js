@@ -29,27 +29,28 @@ test('the selector has the name and the time in Unix seconds', async () => {
     await new HoldfastStore({ sendCommand: async (command) => sent.push(...command) }, options).destroy('id');
     return sent.slice(0, -2);
   }
-  assert.deepEqual(await prefix({ namespace: '', namespaceSince: '' }), []);
-  assert.deepEqual(await prefix({ namespace: '0' }), ['SESSION.IN', '0']);
+  assert.deepEqual(await prefix({ sessionNamespace: '', namespaceSince: '' }), []);
+  assert.deepEqual(await prefix({ sessionNamespace: '0' }), ['SESSION.IN', '0']);
   for (const namespaceSince of ['2030-01-01', '2030-01-01T00:00', '2030-01-01 00:00:00.9Z', '2030-01-01T05:30:00+05:30',
     '2029-12-31T23:00-01', new Date(1_893_456_000_900)]) {
-    assert.deepEqual(await prefix({ namespace: 'a.B_-', namespaceSince }), ['SESSION.IN', 'a.B_-@1893456000']);
+    assert.deepEqual(await prefix({ sessionNamespace: 'a.B_-', namespaceSince }), ['SESSION.IN', 'a.B_-@1893456000']);
   }
 });
 
 test('an invalid name or time is a configuration error', () => {
   const create = (options) => () => new HoldfastStore('memory://', options);
   for (const namespace of ['-a', 'a:b', 'a@1', '{a}', 'a\n', 'ü', 'a'.repeat(65), 1]) {
-    assert.throws(create({ namespace, namespaceSince: '2030-01-01' }), /option namespace must/);
+    assert.throws(create({ sessionNamespace: namespace, namespaceSince: '2030-01-01' }), /option sessionNamespace must/);
   }
-  for (const namespaceSince of ['x', '2030-02-30', '2030-13-01', '2030-01-01T25:00', '1969-01-01', new Date(NaN), 5]) {
-    assert.throws(create({ namespace: 'a', namespaceSince }), /option namespaceSince must/);
+  for (const namespaceSince of ['x', '2030-02-30', '2030-13-01', '2030-01-01T25:00', '1969-01-01', new Date(NaN), 5,
+    new Date(1_893_456_000), new Date(1_893_456_000e6)]) {
+    assert.throws(create({ sessionNamespace: 'a', namespaceSince }), /option namespaceSince must/);
   }
-  assert.throws(create({ namespaceSince: '2030-01-01' }), /requires the option namespace/);
+  assert.throws(create({ namespaceSince: '2030-01-01' }), /requires the option sessionNamespace/);
 });
 
-test('an invalid name without a time is ignored with a warning, as a leftover from another store', async () => {
-  for (const namespace of ['app:sess', 'a@1', 'a\n', 1, false]) {
+test('the option namespace is ignored with a warning, as a leftover from another store', async () => {
+  for (const namespace of ['shop', 'app:sess', 'a@1', 'a\n', 1, false]) {
     const [sent, logs] = [[], []];
     const options = { namespace, logger: { error: (line) => logs.push(line) } };
     await new HoldfastStore({ sendCommand: async ([name]) => sent.push(name) }, options).destroy('id');
@@ -64,7 +65,7 @@ test('a daemon without namespaces gives a clear error, and gets no unnamed comma
     sent.push(command[0]);
     throw new Error(`ERR unknown command '${command[0]}', with args beginning with: ${command.slice(1)}`);
   }
-  const store = new HoldfastStore({ sendCommand }, { namespace: 'a', logger: { error: (line) => logs.push(line) } });
+  const store = new HoldfastStore({ sendCommand }, { sessionNamespace: 'a', logger: { error: (line) => logs.push(line) } });
   const error = await store.get(id).catch((caught) => caught);
   assert.match(error.message, /upgrade holdfastd/);
   assert.deepEqual([sent, logs.length, inspect([error, logs]).includes(id)], [['SESSION.IN'], 1, false]);
@@ -78,7 +79,7 @@ test('a daemon without namespaces gets no subscription', async (t) => {
   })).listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.after(() => server.close());
-  const { store, logs } = await site(t, { url: `redis://127.0.0.1:${server.address().port}`, namespace: 'a' });
+  const { store, logs } = await site(t, { url: `redis://127.0.0.1:${server.address().port}`, sessionNamespace: 'a' });
   store.onRevocation(() => {});
   await until(() => logs.length > 0);
   assert.doesNotMatch(received, /SUBSCRIBE/);
@@ -90,7 +91,7 @@ for (const [backend, url] of [['the daemon', process.env.APP_URL], ['memory://',
     const [user, apps] = [unique(), []];
     const hasEvent = ({ events }) => events.some((event) => event.user === user);
     for (const namespace of [unique(), unique(), '']) {
-      const app = { ...await site(t, { url, namespace }), events: [], hasEnded: false };
+      const app = { ...await site(t, { url, sessionNamespace: namespace }), events: [], hasEnded: false };
       app.store.onRevocation((event) => app.events.push(event));
       await until(() => app.events.length > 0);
       app.visitor = await logIn(app, user);
@@ -119,7 +120,7 @@ test('a watch from before the switch to a namespace sees a revocation after it',
   const user = unique();
   const { id, cookie } = await logIn(await site(t), user);
   const namespaceSince = new Date(Date.now() + 2000);
-  const { store, browser } = await site(t, { namespace: unique(), namespaceSince });
+  const { store, browser } = await site(t, { sessionNamespace: unique(), namespaceSince });
   const onEnd = t.mock.fn();
   store.watch(id, onEnd);
   assert.equal(await browser(cookie).read(who), user);
@@ -131,7 +132,7 @@ test('a watch from before the switch to a namespace sees a revocation after it',
 
 test('a lock holds only in its namespace, even on a shared client', async (t) => {
   const client = await connect(t);
-  const [shop, blog] = await Promise.all([0, 1].map(() => site(t, { client, namespace: unique(), lock: true })));
+  const [shop, blog] = await Promise.all([0, 1].map(() => site(t, { client, sessionNamespace: unique(), lock: true })));
   const visitor = await logIn(shop, 'ann');
   await blog.store.set(visitor.id, { cookie: {}, passport: { user: 'bob' } });
   assert.deepEqual(await visitor.read(async ({ user }) => [user, await blog.browser(visitor.cookie).read(who)]),
@@ -139,7 +140,7 @@ test('a lock holds only in its namespace, even on a shared client', async (t) =>
 });
 
 test('length() counts one namespace, and clear() is refused there', async (t) => {
-  const apps = await Promise.all([unique(), unique(), ''].map((namespace) => site(t, { namespace })));
+  const apps = await Promise.all([unique(), unique(), ''].map((name) => site(t, { sessionNamespace: name })));
   const user = unique();
   const visitors = await Promise.all(apps.map((app) => logIn(app, user)));
   await until(async () => await apps[0].store.length() === 1);
@@ -151,7 +152,7 @@ test("a previous store's sessions are adopted into the namespace, with a label",
   const [client, user] = [await connect(t), unique()];
   const data = { cookie: {}, passport: { user } };
   for (const options of [{ migrate: true }, { fallback: { since: new Date(), read: () => ({ data }) } }]) {
-    const [id, { store }] = [unique(), await site(t, { namespace: unique(), ...options })];
+    const [id, { store }] = [unique(), await site(t, { sessionNamespace: unique(), ...options })];
     await client.sendCommand(['SET', `sess:${id}`, JSON.stringify(data), 'EX', '600']);
     assert.deepEqual(await store.get(id), data);
     assert.deepEqual((await store.devices(user)).map(({ meta }) => JSON.parse(meta)), [{ app: label('test') }]);
@@ -175,14 +176,14 @@ test('each ignored option is logged once, without its value', () => {
   const client = (options) => ({ sendCommand: assert.fail, options });
   for (const [options, ...expected] of [
     [{ url: 'rediss://:hunter2@127.0.0.1:1/', tls: {}, limit: 1, limitPolicy: 'reject', migrate: { database: 1 } }],
-    [{ url: 'redis://127.0.0.1:1/2' }, /database.*namespace/],
-    [{ url: 'unix:///missing.sock?db=2&password=hunter2' }, /database.*namespace/, /parameter password/],
+    [{ url: 'redis://127.0.0.1:1/2' }, /database.*sessionNamespace/],
+    [{ url: 'unix:///missing.sock?db=2&password=hunter2' }, /database.*sessionNamespace/, /parameter password/],
     [{ url: 'redis://hunter2@127.0.0.1:1#hunter2', tls: {} }, /user name/, /fragment/, /option tls/],
-    [{ url: 'memory://', prefix: 'a:', ttl: 5, db: 1, lmit: 1 }, /prefix.*namespace/, /ttl/, /database/, /lmit/],
+    [{ url: 'memory://', prefix: 'a:', ttl: 5, db: 1, lmit: 1 }, /prefix.*sessionNamespace/, /ttl/, /database/, /lmit/],
     [{ url: 'memory://', migrate: { db: 1 }, limitPolicy: 'reject' }, /migrate.db/, /limitPolicy/],
     [{ client: client({ database: 2 }), password: 'hunter2', protocol: 3 }, /password/, /protocol/, /database/],
     [{ client: client({ db: 0, keyPrefix: 'a:' }), migrate: { database: 1 } }, /migrate.database/, /keyPrefix/],
-    [{ client: client({ db: 2 }), namespace: 'a', migrate: { database: 2 } }],
+    [{ client: client({ db: 2 }), sessionNamespace: 'a', migrate: { database: 2 } }],
   ]) {
     const logs = [];
     const logger = { error: (line) => logs.push(line) };

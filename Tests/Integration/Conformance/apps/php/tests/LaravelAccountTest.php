@@ -83,6 +83,28 @@ runTests([
         ($site = site($user = newName()))(logIn($site, $user), fn () => changePassword());
         same(false, backend()->adopt(newName(), '', TIMES + ['USER' => [$user]]));
     },
+    'with another app, a password change bars only the previous stores of its own app' => function (): void {
+        logIn(worker($other = ['app.key' => str_repeat('f', 32)]), $user = newName());
+        $data = command('SESSION.GET', $current = logIn($site = site($user), $user))[0];
+        $site($current, fn () => changePassword());
+        $named = ['holdfast.namespace' => 'shop', 'holdfast.namespace_since' => time() - 1];
+        foreach ([[[], null], [$named, null], [$other, $user]] as [$config, $expected]) {
+            [$inTable, $inRedis] = [bin2hex(random_bytes(20)), bin2hex(random_bytes(20))];
+            command('SET', "old:$inRedis", serialize($data), 'EX', '600');
+            $site = site($user, $config + [
+                'holdfast.fallback' => $store = fallback([$inTable => $data]), 'holdfast.since' => time(),
+                'holdfast.migrate' => true, 'holdfast.migrate_prefix' => 'old:', 'holdfast.migrate_database' => 0,
+            ]);
+            foreach ([$inTable, $inRedis] as $id) {
+                same([$expected], $site($id, fn () => [Auth::id()])->result);
+            }
+            same([[], 0], [$store->rows, command('EXISTS', "old:$inRedis")]);
+        }
+    },
+    'an app can keep the sessions of deleted users' => function (): void {
+        $id = logIn($site = site($user = newName(), ['holdfast.revoke_closed_accounts' => false]), $user);
+        same([200, 1], [$site($id, fn () => Auth::user()->delete())->status, count(labelsOf($user))]);
+    },
     'a deletion revokes all sessions if it lasts, and keeps the data of the request' => function (): void {
         $cases = [
             [0, fn (Account $account) => $account->delete()],

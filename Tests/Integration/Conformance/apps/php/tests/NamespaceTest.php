@@ -37,6 +37,9 @@ runTests([
         foreach (["shop\n", '-a', 'a@1', '{a}', 'a:b', str_repeat('a', 65), true] as $name) {
             thrown(InvalidArgumentException::class, fn () => $selector($name));
         }
+        foreach ([1893456000000, 20300101] as $implausible) {
+            thrown(InvalidArgumentException::class, fn () => $selector('a', $implausible));
+        }
         foreach ([['', '2030-01-01'], ['a', 'tomorrow'], ['a', '2030-02-30'], ['a', '2030-13-01'], ['a', -1]] as $bad) {
             thrown(InvalidArgumentException::class, fn () => $selector(...$bad));
         }

@@ -98,6 +98,13 @@ runTests([
             same([], command('SESSION.LIST', $user)[1]);
         }
     },
+    'guest_ids replaces the default markers' => function (): void {
+        foreach ([['0', '0'], ['-1', '-1'], ['"nobody"', null], ['""', null]] as [$value, $user]) {
+            $id = page('none; guest=nobody', "\$_SESSION['user_id'] = $value;")->id;
+            same($user, command('SESSION.GET', $id)[2]);
+            command('SESSION.DESTROY', $id);
+        }
+    },
     'a logout after a rotation does not leave the browser with its superseded id' => function (): void {
         foreach (['session_destroy();', '$_SESSION = [];', 'session_destroy(); session_start();'] as $logout) {
             same('deleted', page(loggedIn(newName()), "session_regenerate_id(true); $logout")->id);

@@ -14,6 +14,7 @@ if (isset($_GET['former'])) {
 } else {
     $sessions = Holdfast\PhpSessions::start([
         'url' => getenv('APP_URL'),
+        'guest_ids' => isset($_COOKIE['guest']) ? [$_COOKIE['guest']] : null,
         'remember_cookies' => ['remember'],
         'on_revoke' => fn (string $user) => print(count(command('SESSION.LIST', $user)[1])),
     ] + (isset($_COOKIE['limit']) ? ['limit' => 1, 'limit_policy' => 'reject'] : []));

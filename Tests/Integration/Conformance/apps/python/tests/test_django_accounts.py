@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The revocations that follow a change to a Django user."""
+import contextvars
 import itertools
 import unittest
+from datetime import date
+from unittest import mock
 
 import django
 import support
@@ -13,6 +16,8 @@ from django.test import override_settings
 from django_site import Browser, new_user
 
 from holdfast_django import devices
+from holdfast_sessions import FallbackSession
+from holdfast_sessions.client import Client
 
 
 class Customer(auth.get_user_model()):
@@ -54,6 +59,29 @@ def delete_through_proxy(user):
     Customer.objects.filter(pk=user.pk).delete()
 
 
+def shared_user():
+    """Returns a user whose id also has a session in another app."""
+    support.create("{}", "USER", (user := new_user()).pk, "META", '{"app":"rails:00000000"}')
+    return user
+
+
+def adopted_user(key, **settings):
+    with override_settings(HOLDFAST_FALLBACK=lambda _: FallbackSession({auth.SESSION_KEY: key}),
+                           HOLDFAST_FALLBACK_SINCE=date.today(), **settings):
+        return user_of(Browser(support.unique()))
+
+
+def just_before(words, action):
+    """Runs the action before the first command that has these arguments."""
+    pending, call = [action], Client._execute
+
+    def intercept(client, arguments, backend):
+        if pending and all(word in arguments for word in words):
+            pending.pop()()
+        return call(client, arguments, backend)
+    return mock.patch.object(Client, "_execute", intercept)
+
+
 CHANGES = (change_password, disable_password, deactivate, delete, delete_through_proxy)
 
 
@@ -68,6 +96,14 @@ class AccountTests(unittest.TestCase):
                     change(user)
                     self.assertEqual(len(devices(key)), 1)
                 self.assertEqual(devices(key), [])
+
+    @override_settings(HOLDFAST_REVOKE_CLOSED_ACCOUNTS=False)
+    def test_an_app_can_keep_the_sessions_of_closed_accounts(self):
+        for change in CHANGES:
+            logged_in(user := new_user())
+            key = user.pk
+            change(user)
+            self.assertEqual(len(devices(key)), 0 if change is change_password else 1, change.__name__)
 
     def test_saving_an_unchanged_account_revokes_nothing(self):
         for change in (disable_password, deactivate):
@@ -164,6 +200,21 @@ class TwoAppTests(unittest.TestCase):
             browser.text(lambda request: change_password(request.user))
         live = [bool(support.call("SESSION.GET", each)) for each in (browser.session_id, foreign, previous, unlabeled)]
         self.assertEqual(live, [True, True, False, False])
+
+    def test_only_the_apps_own_sessions_are_barred_from_migration(self):
+        own = ({}, {"HOLDFAST_NAMESPACE": "shop", "HOLDFAST_NAMESPACE_SINCE": date.today()},
+               {"SECRET_KEY": "next", "SECRET_KEY_FALLBACKS": [django.conf.settings.SECRET_KEY]})
+        for change in (change_password, deactivate, delete):
+            key = str((user := shared_user()).pk)
+            self.assertEqual(adopted_user(key), key)
+            change(user)
+            self.assertEqual([adopted_user(key, **settings) for settings in own], ["None"] * 3)
+            self.assertEqual(adopted_user(key, SECRET_KEY="another"), key)
+
+    def test_a_revocation_covers_a_concurrent_migration(self):
+        key = str((user := shared_user()).pk)
+        with just_before(("SESSION.CREATE", "META"), lambda: contextvars.Context().run(delete, user)):
+            self.assertEqual(adopted_user(key), "None")
 
     def test_a_rotation_keeps_the_apps_own_metadata(self):
         browser = logged_in(user := new_user())

@@ -205,6 +205,38 @@ class FlaskTests(unittest.TestCase):
             site.text(lambda site=site, change=change: (session["language"], site.text(lambda: session.update(change))))
             self.assertEqual(site.text(lambda change=change: dict(session) == {"language": "en", **change}), "True")
 
+    def test_a_guest_who_only_reads_keeps_the_session_after_the_fallback(self):
+        for config in ({}, {**self.config, "HOLDFAST_FALLBACK_SINCE": "2020-01-01"}):
+            site, relay = self.site(language="en"), support.Relay(self)
+            site.text(lambda: session["language"])
+            later = flask_site.Site(**config, HOLDFAST_URL=relay.path)
+            later.cookies = site.cookies
+            response = later.visit(lambda: session.get("language"))
+            self.assertEqual((response.text, response.headers.get("Set-Cookie"), relay.take()), ("en", None, ["GET"]))
+            later.text(lambda: session.update(cart=7))
+            self.assertEqual((list(later.cookies), later.text(lambda: len(session))), (["session"], "2"))
+
+    def test_a_guests_slow_read_leaves_a_later_read_and_change_alone(self):
+        site = self.site(language="en")
+        site.text(lambda: (
+            session["language"], site.text(lambda: session["language"]), site.text(lambda: session.update(cart=7))))
+        self.assertEqual((site.text(lambda: session.get("cart")), list(site.cookies)), ("7", ["session"]))
+
+    def test_a_cookie_that_an_old_worker_changed_wins_over_a_guests_earlier_read(self):
+        site = self.site(language="en")
+        site.text(lambda: session["language"])
+        site.cookies.update(self.site(language="de").cookies)
+        self.assertEqual(site.text(lambda: session["language"]), "de")
+
+    def test_a_logout_ends_the_session_that_a_guests_read_adopted(self):
+        site = self.site(language="en")
+        site.text(lambda: session["language"])
+        copied = site.cookies
+        site.text(site.holdfast.logout)
+        self.assertEqual(site.cookies, {})
+        site.cookies = copied
+        self.assertEqual(site.text(lambda: dict(session)), "{}")
+
     def test_a_logout_of_everybody_covers_a_guests_cookie(self):
         relay = support.Relay(self)
         # A real one would affect the other tests for 30 days.
@@ -218,13 +250,14 @@ class FlaskTests(unittest.TestCase):
         site = self.site(language="en")
         self.assertEqual((site.text(lambda: session["language"]), site.cookies["session"]), ("en", chosen))
 
-    def test_emptying_a_guests_session_deletes_its_cookie(self):
-        for empty in (lambda: session.clear(), lambda: session.pop("language")):
-            site = self.site(language="en")
-            site.text(empty)
-            self.assertEqual(site.cookies, {})
+    def test_emptying_a_guests_session_removes_its_signed_cookie(self):
+        cleared, emptied = self.site(language="en"), self.site(language="en")
+        cleared.text(lambda: session.clear())
+        emptied.text(lambda: session.pop("language"))
+        self.assertEqual((cleared.cookies, len(emptied.cookies["session"]), emptied.text(lambda: dict(session))),
+                         ({}, 40, "{}"))
 
-    def test_a_guest_is_adopted_for_a_rotation_or_a_cookie_refresh(self):
+    def test_a_rotation_or_a_refresh_replaces_a_guests_signed_cookie(self):
         rotated, refreshed = self.site(language="en"), self.site(language="en", _permanent=True)
         for site, action in ((rotated, rotated.holdfast.rotate), (refreshed, lambda: session["language"])):
             site.text(action)

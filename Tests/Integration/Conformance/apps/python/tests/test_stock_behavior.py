@@ -97,6 +97,12 @@ class FlaskTests(unittest.TestCase):
                 Site(HOLDFAST_USER_KEY="user").text(lambda: session.update(user=0))
         self.assertEqual(sum("counts as a guest" in line for line in logs.output), 1)
 
+    def test_guest_ids_replace_the_default_marker(self):
+        for guests, user, expected in (([], 0, "0"), (["guest"], "0", "0"), (["guest"], "guest", "None")):
+            site = Site(HOLDFAST_USER_KEY="user", HOLDFAST_GUEST_IDS=guests)
+            site.text(lambda user=user: session.update(user=user))
+            self.assertEqual(site.text(lambda site=site: site.holdfast.user), expected)
+
     def test_a_real_user_0_logs_in_and_out(self):
         for key in ("_user_id", "user"):
             site = Site(HOLDFAST_USER_KEY=key)

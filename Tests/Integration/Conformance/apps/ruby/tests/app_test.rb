@@ -133,6 +133,16 @@ class RackAppTest < Minitest::Test
     assert_raises(ArgumentError) { HoldfastSession.log_out_everywhere(Object.new) }
   end
 
+  def test_an_app_can_keep_the_sessions_of_closed_accounts
+    with_devise(user: Mapping.new(Member, false)) do
+      [[nil, :closed, 0], [false, :closed, 1], [false, :password_changed, 0]].each do |setting, change, count|
+        logged_in(id = unique, revoke_closed_accounts: setting)
+        Holdfast::Sessions::AccountChanges.public_send(change, Member.new(id))
+        assert_equal count, HoldfastSession.devices(id).size
+      end
+    end
+  end
+
   # Rails 8 loads the routes, which define Devise's scopes, only on demand.
   def test_a_helper_finds_the_scope_before_the_routes_are_loaded
     member = Member.new(unique)

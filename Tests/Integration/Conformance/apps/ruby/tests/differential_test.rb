@@ -83,6 +83,19 @@ class RackDifferentialTest < Minitest::Test
     assert_nil index, -> { "#{what}: got #{actual[index]} at the end of\n#{expected[..index].last(14)}" }
   end
 
+  def test_a_mounted_app_with_its_own_cookie_keeps_a_copied_login_after_the_outer_logout
+    options = { key: 'mounted', url: url = ENV.fetch('APP_URL'), redis_server: { path: url }, logger: Logger.new(log) }
+    { stock => Rack::Session::Redis, current => HoldfastSession, previous => PreviousSession }.each do |outer, type|
+      mounted = store(type, **options)
+      browser = log_in(Visitor.new(ActionDispatch::Cookies.new(outer)), default: user = unique)
+      copy = nil
+      browser.visit { |_, env| mounted.call(env.merge('test.page' => ->(inner) { (copy = inner)['b'] = 2 })) }
+      browser.visit { |_, env| env['warden'].then { _1.user && _1.logout } }
+      data = Visitor.new(mounted).visit('HTTP_COOKIE' => "mounted=#{copy.id}", &:to_hash).value
+      assert_equal [nil, user], [browser.user, data['warden.user.default.key']], outer.class.name
+    end
+  end
+
   def test_sequences_match_the_stock_store
     exercised = SEEDS.flat_map do |seed|
       expected = trace(sequence(seed), stock)

@@ -13,8 +13,8 @@ class NamespaceTest < Minitest::Test
 
   def test_no_cookie_limit_or_logout_crosses
     user = unique
-    browsers = ['shop', 'blog', nil].map { log_in(visitor(namespace: _1, limit: 1), user:, admin: user) }
-    assert_equal([{}, {}], ['blog', nil].map { browsers.first.copy(app(namespace: _1)).data })
+    browsers = ['shop', 'blog', nil].map { log_in(visitor(session_namespace: _1, limit: 1), user:, admin: user) }
+    assert_equal([{}, {}], ['blog', nil].map { browsers.first.copy(app(session_namespace: _1)).data })
     # The helper must use the request's app, not the newest one.
     assert_equal 1, browsers.first.visit { HoldfastSession.logout_everywhere("admin:#{user}").count }.value
     assert_equal([[nil, nil], [user, user], [user, user]], browsers.map { users(_1) })
@@ -22,7 +22,7 @@ class NamespaceTest < Minitest::Test
 
   def test_no_lock_crosses
     id = unique
-    clients = %w[shop blog].map { HoldfastSession.configure(url:, namespace: _1) }
+    clients = %w[shop blog].map { HoldfastSession.configure(url:, session_namespace: _1) }
     clients.each { _1.create('{}', id:, idle: 60, absolute: 60) }
     tokens = clients.map { _1.lock(id) }
     assert_equal([1, 1], clients.zip(tokens).map { |client, token| client.unlock(id, token) })
@@ -31,12 +31,12 @@ class NamespaceTest < Minitest::Test
   def test_no_event_crosses
     seen = [unique, unique].to_h { [_1, []] }
     registrations = seen.map do |namespace, names|
-      app(namespace:) && HoldfastSession.on_revocation { names << _1.user }
+      app(session_namespace: namespace) && HoldfastSession.on_revocation { names << _1.user }
     end
     wait_until { seen.values.none?(&:empty?) }
     2.times do |round|
       seen.each do |namespace, names|
-        app(namespace:) && HoldfastSession.logout_everywhere(user = "#{namespace}#{round}")
+        app(session_namespace: namespace) && HoldfastSession.logout_everywhere(user = "#{namespace}#{round}")
         wait_until { names.include?(user) }
       end
     end
@@ -46,8 +46,8 @@ class NamespaceTest < Minitest::Test
   end
 
   def test_a_mounted_app_does_not_inherit_the_session_of_another_namespace
-    browser = logged_in(user = unique, namespace: 'shop')
-    mounted = app(namespace: 'blog', key: 'blog')
+    browser = logged_in(user = unique, session_namespace: 'shop')
+    mounted = app(session_namespace: 'blog', key: 'blog')
     result = browser.visit do |_, env|
       mounted.call(env.update('test.page' => ->(session) { session.update(a: 1) }))
       env['test.value']
@@ -70,7 +70,7 @@ class AppLabelTest < Minitest::Test
   end
 
   def test_an_automatic_revocation_spares_other_apps_and_the_current_session
-    [{}, { namespace: 'shop', namespace_since: Time.now + 3600 }].each do |options|
+    [{}, { session_namespace: 'shop', namespace_since: Time.now + 3600 }].each do |options|
       log_in(visitor(key: 'other'), admin: admin = unique)
       foreign = HoldfastSession.devices(name = "admin:#{admin}").first
       HoldfastSession.ask('SESSION.CREATE', '{}', 'USER', name)
@@ -82,9 +82,52 @@ class AppLabelTest < Minitest::Test
     end
   end
 
+  # Returns a visitor for each kind of previous store.
+  def migrating(data, **options)
+    id = Rack::Session::SessionId.new(unique)
+    HoldfastSession.ask('SET', "rack:session:#{id.private_id}", Marshal.dump(data), 'EX', 600)
+    [Visitor.new(app(migrate: true, **options), id.public_id),
+     Visitor.new(app(fallback: ->(*) { { data: } }, since: Date.today, **options), unique)]
+  end
+
+  # Runs the action before the first command that has this argument.
+  def just_before(argument, action, &)
+    pending = [action]
+    intercepting(lambda do |command, send|
+      pending.pop&.call if command.include?(argument)
+      send.call
+    end, &)
+  end
+
+  def test_only_the_apps_own_sessions_are_barred_from_migration
+    app
+    ['', 'admin:'].each do |scope|
+      id = unique
+      HoldfastSession.ask('SESSION.CREATE', '{}', 'USER', scope + id, 'META', '{"app":"flask:00000000"}')
+      data = { 'warden.user.user.key' => id, 'warden.user.admin.key' => id }
+      assert_equal([[id, id]] * 2, migrating(data).map { users(_1) })
+      revoke(scope + id)
+      assert_equal [{}, {}], migrating(data).map(&:data)
+      assert_equal([[id, id]] * 2, migrating(data, url: "unix://#{ENV.fetch('APP_URL')}?db=5").map { users(_1) })
+    end
+  end
+
+  def test_a_revocation_covers_a_concurrent_migration
+    logged_in(user = unique, key: 'other')
+    browser = migrating({ 'warden.user.default.key' => user }).last
+    assert_nil just_before('META', -> { revoke(user) }) { browser.user }
+  end
+
+  def test_a_revocation_covers_a_concurrent_rotation
+    logged_in(user = unique, key: 'other')
+    browser = logged_in(user)
+    just_before('SESSION.KILL', -> { browser.visit { |session| session.options[:renew] = true } }) { revoke(user) }
+    assert_nil browser.user
+  end
+
   def test_labels_do_not_matter_in_a_namespace
-    logged_in(user = unique, namespace: 'shop', key: 'former')
-    app(namespace: 'shop')
+    logged_in(user = unique, session_namespace: 'shop', key: 'former')
+    app(session_namespace: 'shop')
     assert_equal 1, revoke(user)
   end
 

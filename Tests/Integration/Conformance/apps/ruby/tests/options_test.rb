@@ -15,34 +15,42 @@ class OptionsTest < Minitest::Test
     zone = ENV.fetch('TZ', nil)
     ENV['TZ'] = 'EST5'
     [Time.at(86_400), Date.new(1970, 1, 2), '1970-01-02', '1970-01-02T00:00', '1970-01-02T01:00:00.5+01:00'].each do
-      assert_equal 'shop@86400', Settings.new(namespace: :shop, namespace_since: _1).selector
+      assert_equal 'shop@86400', Settings.new(session_namespace: :shop, namespace_since: _1).selector
     end
-    assert_nil Settings.new(namespace: '', namespace_since: '').selector
+    assert_nil Settings.new(session_namespace: '', namespace_since: '').selector
   ensure
     ENV['TZ'] = zone
   end
 
   def test_namespace_since_needs_a_valid_name_and_time
     [*[nil, 'a:b', "a\n", 'a' * 65].product([Time.now]), *['a'].product(['soon', '2030-02-30', 5])].each do |name, time|
-      assert_raises(ArgumentError) { app(namespace: name, namespace_since: time) }
+      assert_raises(ArgumentError) { app(session_namespace: name, namespace_since: time) }
     end
   end
 
   def test_a_leftover_key_prefix_logs_nobody_out
     browser = logged_in(user = unique)
-    ['rack:session', '_app_session', :sessions, proc {}].each do |namespace|
+    ['shop', 'rack:session', '_app_session', :sessions, proc {}].each do |namespace|
       assert_equal user, browser.copy(app(namespace:)).user
     end
     assert_equal 1, log.string.scan('ignoring the option namespace').size
   end
 
   def test_each_ignored_option_is_logged_once_without_its_value
-    app(secure: true, expire_after: 5, namespace: 'shop')
+    app(secure: true, expire_after: 5, session_namespace: 'shop')
     assert_empty log.string
     2.times { app(url: 'redis://secret:secret@127.0.0.1/2/secret?ttl=secret', servers: ['secret'], limt: 1) }
     subjects = [/servers/, /limt/, /parameter ttl/, /user name/, /key prefix/, /database.*namespace/]
     assert_equal([1] * 6, subjects.map { log.string.scan(_1).size })
     refute_includes log.string, 'secret'
+  end
+
+  def test_the_guest_marker_is_logged_once_unless_the_app_has_decided
+    counts = [[], [0], nil, nil].map do |guest_ids|
+      visitor(guest_ids:, user_from: ->(data) { data['id'] }).visit { |session| session['id'] = 0 }
+      log.string.scan('counts as a guest').size
+    end
+    assert_equal [0, 0, 1, 1], counts
   end
 
   def test_converted_keys_are_logged_once_unless_the_app_has_decided
@@ -54,7 +62,7 @@ class OptionsTest < Minitest::Test
   end
 
   def test_an_older_daemon_fails_requests_and_subscriptions_without_the_session_id
-    browser = Visitor.new(app(namespace: 'shop'), unique)
+    browser = Visitor.new(app(session_namespace: 'shop'), unique)
     intercepting(->(command, _) { raise Redis::CommandError, "ERR unknown command #{command}" }) do
       [-> { browser.data }, -> { Holdfast::Sessions::Helpers.client.subscribe { flunk } }].each do |use|
         error = assert_raises(Holdfast::Sessions::Error, &use)

@@ -174,6 +174,14 @@ class RackReplacementTest < Minitest::Test
     end
   end
 
+  def test_guest_ids_replace_the_default_marker
+    [[[], 0, '0'], [['guest'], 'guest', nil]].each do |guest_ids, id, user|
+      browser = visitor(guest_ids:, user_from: ->(data) { data['id'] })
+      browser.visit { |session| session['id'] = id }
+      assert_equal [user], HoldfastSession.ask('SESSION.GET', browser.id).values_at(2)
+    end
+  end
+
   def test_a_real_user_can_have_the_id_zero
     logged_in(0, url: 'memory://')
     visitor(url: 'memory://').visit { |_, env| HoldfastSession.login(env, 0) }
