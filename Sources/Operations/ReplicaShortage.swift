@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Proxy
 import Settings
 import Systemd
 
@@ -21,7 +22,7 @@ struct ReplicaShortage: Equatable {
     for (index, view) in status.cluster?.owners.map({ ($0.index, $0.view) }) ?? [(0, status.view)] {
       if !view.isServing || view.availableReplicaCount == nil {
         masters[index] = last?.masters[index]
-      } else if !view.hasReplicas(atLeast: max(1, minReplicas)) {
+      } else if view.lacksReplicas(minReplicas: max(1, minReplicas)) {
         masters[index] = view.address
       }
     }

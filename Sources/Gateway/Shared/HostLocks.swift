@@ -151,7 +151,7 @@ final class HostLocks: Sendable {
     changeState(near: 0) { state in
       update(&state)
       let allowsLocks: @Sendable (MasterView) -> Bool = { [count = state.minReplicas] in
-        $0.allowsLocks && $0.hasReplicas(atLeast: count)
+        $0.grantsLocks(minReplicas: count)
       }
       let now = Self.nowMilliseconds
       switch state.view {

@@ -65,7 +65,7 @@ struct Drainer: WorkerComponent {
     let mayLeave = upstream.pool.all.allSatisfy { link in
       link.deferred.commands(of: client.id).allSatisfy { command in
         command.due.kind == .client && command.unconfirmed == nil
-          && !(command.isUnknown && upstream.retries.isDeferredWrite(command, of: client))
+          && !(command.isUnknown && command.facts.isWrite)
       }
     }
     guard mayLeave else { return }

@@ -10,6 +10,7 @@ struct CommandReader {
   let configSet = CommandTable.standard.find(named: "CONFIG", "SET")
   let eval = CommandTable.standard.find(named: "EVAL")
   let evalReadOnly = CommandTable.standard.find(named: "EVAL_RO")
+  let touches = ["GETEX", "HGETEX"].compactMap { CommandTable.standard.find(named: $0) }
   private let storage = Storage()
 
   private final class Storage {
@@ -35,18 +36,6 @@ struct CommandReader {
     index(of: command).map { table.facts($0).isWrite } ?? true
   }
 
-  func isRead(_ command: [UInt8]) -> Bool {
-    withArguments(command) { arguments in
-      table.find(arguments).map { isRead($0, arguments) } ?? false
-    }
-  }
-
-  /// Whether a command's purpose is to read, even if it also changes an expiry.
-  func isRead(_ index: CommandIndex, _ arguments: RequestArguments) -> Bool {
-    ["GETEX", "HGETEX"].contains(table[index].name)
-      || table.replayClass(of: index, arguments: arguments) == .read
-  }
-
   /// Whether a null reply proves that nothing was written. For other commands, null can be the old
   /// value or a script's result.
   func writesNothingWhereNull(_ command: [UInt8]) -> Bool {
@@ -56,10 +45,6 @@ struct CommandReader {
       }
       return !ReplyContent.returnsOldValue(table[index].name, arguments)
     }
-  }
-
-  func replyContent(of command: [UInt8]) -> ReplyContent {
-    withArguments(command) { ReplyContent(of: table.find($0), $0, in: table) }
   }
 
   /// Whether a command runs a script; `SCRIPT LOAD` does not.

@@ -31,7 +31,8 @@ extension DedicatedCommands {
       return .done
     case .pinnedOnly(.exec) where client.pinned.isPoisoned || client.pinned.rejected.watch != nil:
       return abortTransaction(client, link)
-    case .pinnedOnly(.exec) where upstream.pausesWrites(of: client) && client.pinned.isWriting:
+    case .pinnedOnly(.exec)
+    where !upstream.maySend(client.pinned.isWriting ? .write : .read, of: client):
       guard client.order.isSettled else { return .wait(.settle) }
       let result = upstream.awaitWrites(client)
       // For the client, any reply to `EXEC` ends the transaction.

@@ -48,9 +48,7 @@ struct DedicatedCommands: WorkerComponent {
     case .none: break
     }
     guard let link = client.dedicatedLink.flatMap({ links[$0] }) else { return missingLink() }
-    if route(client).isFenced && writesOnLink(index, arguments)
-      || route(client).awaitsReplicas(client, for: index, arguments)
-    {
+    guard route(client).maySend(reader.effect(of: index, arguments), of: client) else {
       return route(client).awaitWrites(client)
     }
     if index.map({ table.facts($0).isWrite }) ?? true { route(client).noteWrite(client) }
@@ -104,16 +102,8 @@ struct DedicatedCommands: WorkerComponent {
       upstream.dedicatedLinks.setUp(link, client, ["MULTI"])
       return .wait(.setup)
     }
-    return upstream.isFenced ? upstream.awaitWrites(client) : pin(client, index, arguments, frame)
-  }
-
-  private func writesOnLink(_ index: CommandIndex?, _ arguments: RequestArguments) -> Bool {
-    guard let index else { return true }
-    let facts = table.facts(index)
-    guard case .pinned(let reason) = reader.route(of: index, facts, arguments, configuration) else {
-      return facts.isWrite
-    }
-    return mayWrite(reason, facts)
+    guard upstream.maySend(.background, of: client) else { return upstream.awaitWrites(client) }
+    return pin(client, index, arguments, frame)
   }
 
   /// - Parameter note: Updates the client's state. It is called only if the command is sent.
@@ -346,15 +336,5 @@ struct DedicatedCommands: WorkerComponent {
   func missingLink() -> Disposition {
     assertionFailure("a pinned client has no dedicated connection")
     return .done
-  }
-
-  /// Whether a fence delays a command that needs a dedicated connection. A transaction that begins
-  /// before a promotion could only fail, so it waits.
-  func mayWrite(_ reason: PinReason, _ facts: CommandFacts) -> Bool {
-    switch reason {
-    case .transaction, .watch: true
-    case .blocking: facts.isWrite
-    case .subscription, .tracking, .interrupt: false
-    }
   }
 }

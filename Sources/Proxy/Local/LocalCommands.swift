@@ -239,16 +239,11 @@ struct LocalCommands: WorkerComponent {
     let isSilent = context.consumeReplyMode(client)
     // Capped at a year to avoid overflow.
     let limit = timeout == 0 ? configuration.waitMilliseconds : min(timeout, 31_536_000_000)
-    context.budget.charge(client, 0)
-    upstream.held.append(
-      HeldReply(
-        due: DueReply(
-          client: client.id, position: client.order.issue(), kind: .client, isSilent: isSilent,
-          releasedBytes: 0), purpose: .wait, command: [], reply: [],
-        generation: upstream.view.generation, arrivedMilliseconds: now,
-        replicas: .count(Int(min(max(0, asked), Int64(Int32.max)))),
-        deadlineMilliseconds: now + limit, isWait: true))
-    upstream.askReplicas()
+    let due = DueReply(
+      client: client.id, position: client.order.issue(), kind: .client, isSilent: isSilent,
+      releasedBytes: 0)
+    let count = Int(min(max(0, asked), Int64(Int32.max)))
+    upstream.awaitReplicas(.count(count), for: .wait, client, due, timeout: Milliseconds(limit))
     return .doneBefore(.settle)
   }
 

@@ -18,7 +18,7 @@ final class LockTracker: WorkerComponent {
   {
     let upstream = route(client)
     guard kind == .driverLock, !driverLocks.isEmpty, let link = upstream.sharedLink(of: client),
-      link.isReady, upstream.view.isServing, !upstream.pausesWrites(of: client),
+      link.isReady, upstream.view.isServing,
       client.sessionLink == nil,
       let name = lockName(Array(frame), client), driverLocks.hasWaiters(name)
     else { return nil }

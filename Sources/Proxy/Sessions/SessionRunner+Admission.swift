@@ -35,7 +35,7 @@ extension SessionRunner {
         guard upstream.view.isServing, upstream.sessionLink(of: client)?.isReady == true else {
           return upstream.awaitMaster(client, for: upstream.sessionGroup)
         }
-        if upstream.isFenced { return upstream.awaitWrites(client) }
+        if !upstream.maySend(.background, of: client) { return upstream.awaitWrites(client) }
       }
       context.outbox.append(.pack(client.id, command: client.commandCount, data))
       return .wait(.compressing)
@@ -77,13 +77,15 @@ extension SessionRunner {
     let isRevocation =
       operation.command.isRevocation && backlog.absent.count < configuration.clientsMax
     if operation.isKeyspaceScan, !isRevocation, let result = limitScans(client) { return result }
+    // Each call gets its own verdict later, so only a fence keeps a command from starting.
+    let isFenced = upstream.sendVerdict(.background, of: client) != .send
     let step = operation.start(
-      nowMilliseconds: now, isFenced: upstream.isFenced, hints: backlog.hints)
+      nowMilliseconds: now, isFenced: isFenced, hints: backlog.hints)
     var keptBytes = 0
     if case .call(let call) = step {
       // Data that is only compared needs no write.
       let mayWrite = call.isWrite || operation.isChange && !call.acknowledgesWrite
-      if mayWrite, upstream.isFenced { return upstream.awaitWrites(client) }
+      if mayWrite, isFenced { return upstream.awaitWrites(client) }
       guard let link, link.isReady, upstream.view.isServing else {
         return upstream.awaitMaster(client, for: upstream.sessionGroup)
       }

@@ -7,7 +7,10 @@ extension SessionRunner {
   func runOwnWork() {
     guard backlog.hasOwnWork else { return }
     let upstreams = clusterCalls?.cluster.router.upstreams ?? [backgroundUpstream]
-    guard upstreams.contains(where: { $0.isUsable && !$0.isFenced }) else { return }
+    let mayWrite = upstreams.contains {
+      $0.isUsable && $0.held.conditions.sendVerdict(.continuation, .async) == .send
+    }
+    guard mayWrite else { return }
     let client = ownClient(for: .ends)
     while client.sessionRuns.count < 16 {
       var operation: SessionOperation

@@ -96,10 +96,10 @@ final class SessionRunner: WorkerComponent {
       hasLargeCalls
       ? linkAmongLargeCalls(client, position, run, call) : link ?? upstream.sessionLink(of: client)
     guard let link = chosen, link.isReady,
-      upstream.view.isServing, !(upstream.isFenced && call.isWrite), client.deferred.count == 0,
-      !upstream.awaitsReplicas(client, for: run) || upstream.hasWrite(of: run)
+      upstream.view.isServing, client.deferred.count == 0,
+      upstream.maySend(upstream.effect(ofNext: call, in: run), of: client)
     else {
-      if upstream.awaitsReplicas(client) { upstream.probeReplicas() }
+      upstream.probeReplicas(for: client)
       // This keeps the client's later commands from overtaking the call.
       if client.sessionLink == nil { client.sessionLink = link }
       _ = context.deadline(of: client, position)
@@ -147,16 +147,11 @@ final class SessionRunner: WorkerComponent {
     }
     let due = DueReply(
       client: client.id, position: position, kind: .sessionCall, isSilent: false, releasedBytes: 0)
-    context.budget.charge(client, 0)
     // A cluster has no roster to tell replicas apart, and may promote any of them.
     let replicas: WritePolicy.Replicas =
       WritePolicy(configuration).isInSync ? .inSync : clusterCalls == nil ? .count(1) : .all
-    upstream.held.append(
-      HeldReply(
-        due: due, purpose: .confirmation, command: [], reply: [],
-        generation: upstream.view.generation, arrivedMilliseconds: now, replicas: replicas,
-        deadlineMilliseconds: now + timeoutMilliseconds, isWait: true))
-    upstream.askReplicas()
+    upstream.awaitReplicas(
+      replicas, for: .confirmation, client, due, timeout: Milliseconds(timeoutMilliseconds))
   }
 
   /// Continues a command after its wait for a replica. If not `isConfirmed`, the outcome is

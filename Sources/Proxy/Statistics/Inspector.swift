@@ -44,9 +44,9 @@ struct Inspector: WorkerComponent {
     }
     // Every in-sync write is held briefly, but one can also wait for a lagging replica to leave.
     for upstream in router.upstreams {
-      for item in upstream.held.items.prefix(while: { now - $0.arrivedMilliseconds >= 1_000 })
-      where item.isInSyncWrite {
-        add(item.due.client, item.arrivedMilliseconds + configuration.waitMilliseconds)
+      for item in upstream.held.items.prefix(while: { Instant(now) - $0.facts.arrived >= 1_000 })
+      where item.facts.isInSyncWrite {
+        add(item.due.client, item.facts.arrived.milliseconds + configuration.waitMilliseconds)
       }
     }
     for link in links.all {

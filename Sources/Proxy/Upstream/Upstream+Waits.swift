@@ -42,38 +42,19 @@ extension Upstream {
     }
   }
 
-  /// Whether this client's writes must wait, for the end of a fence or for replicas.
-  @inline(__always) func pausesWrites(of client: Client) -> Bool {
-    isFenced || awaitsReplicas(client)
+  @inline(__always) func sendVerdict(_ effect: Effect, of client: Client) -> SendVerdict {
+    held.conditions.sendVerdict(effect, client.durability)
   }
 
-  /// Whether the in-sync set could not confirm a write of this client now.
-  @inline(__always) func awaitsReplicas(_ client: Client) -> Bool {
-    held.gate.isClosed && client.durability.isInSync
+  /// Whether a command may be sent. Its effect is determined only while writes wait.
+  @inline(__always) func maySend(_ effect: @autoclosure () -> Effect, of client: Client) -> Bool {
+    sendVerdict(.write, of: client) == .send || sendVerdict(effect(), of: client) == .send
   }
 
-  /// Whether a command must wait for replicas.
-  ///
-  /// - Parameter index: Nil for an unknown command, which counts as a write.
-  func awaitsReplicas(_ client: Client, for index: CommandIndex?, _ arguments: RequestArguments)
-    -> Bool
-  {
-    awaitsReplicas(client)
-      && index.map { table.facts($0).isWrite && !reader.isRead($0, arguments) } ?? true
-  }
-
-  /// Whether a session command's call must wait for replicas. Sliding an expiry need not, and a
-  /// revocation must not: it takes effect on other hosts only once the master has it.
-  func awaitsReplicas(_ client: Client, for run: SessionRun?) -> Bool {
-    guard awaitsReplicas(client), let run, let call = run.call else { return false }
-    // The lock queue has its own deadlines, and grants nothing while replicas are missing.
-    guard let operation = run.origin.operation else { return false }
-    let isChange = call.isWrite && operation.isChange && operation.command.kind != .touch
-    return (call.acknowledgesWrite || isChange) && !operation.command.isRevocation
-  }
-
-  func hasWrite(of run: SessionRun) -> Bool {
-    run.origin.writtenMaster.map { $0 == (id, view.generation) } ?? false
+  func effect(ofNext call: RedisCall, in run: SessionRun) -> Effect {
+    let effect = Effect(of: call, in: run)
+    return run.origin.writtenMaster.map { $0 == (id, view.generation) } == true
+      ? effect.continued : effect
   }
 
   /// Keeps the barrier checking for replicas while a write waits for them.
@@ -82,22 +63,30 @@ extension Upstream {
     askReplicas()
   }
 
+  func probeReplicas(for client: Client) {
+    if sendVerdict(.comparison, of: client) == .wait(.replicas) { probeReplicas() }
+  }
+
   /// Makes a write, and all later commands of its client, wait until writes are no longer paused.
   func awaitWrites(_ client: Client) -> Disposition {
     guard view.isServing else { return awaitMaster(client) }
     guard !client.isFailingFast else {
       return context.rejectNoMaster(client, pauseReason(of: client) ?? waitReason)
     }
-    if awaitsReplicas(client) { probeReplicas() }
+    probeReplicas(for: client)
     return .wait(.fence)
   }
 
   /// Why a verified master gets no writes from this client; nil if it does.
   func pauseReason(of client: Client) -> String? {
-    guard view.isServing, pausesWrites(of: client) else { return nil }
+    guard view.isServing, case .wait(let cause) = sendVerdict(.write, of: client) else {
+      return nil
+    }
     let reason =
-      view.fence?.reason
-      ?? ErrorReply.replicaShortage(held.gate.coverage, minReplicas: held.minReplicas)
+      switch cause {
+      case .fence, .confirmation: view.fence?.reason ?? waitReason
+      case .replicas: ErrorReply.replicaShortage(held.gate.coverage, minReplicas: held.minReplicas)
+      }
     return "writes have been paused for \(configuration.waitMilliseconds) ms: \(reason)"
   }
 
@@ -181,7 +170,7 @@ extension Upstream {
         continue
       }
       let isReady = view.isServing && isLinkReady(awaitedBy: client)
-      let mustWait = client.block == .fence && pausesWrites(of: client)
+      let mustWait = client.block == .fence && !maySend(.write, of: client)
       let group = client.awaitedGroup ?? client.group
       guard !mustWait, isReady || pool.databases.refusal(of: group) != nil else {
         context.waiting.keep(client, .master)

@@ -74,11 +74,7 @@ final class Upstream: WorkerComponent {
   var reauthenticator: Reauthenticator { Reauthenticator(upstream: self) }
   var keysScanner: KeysScanner { KeysScanner(upstream: self) }
 
-  /// Whether writes must wait. Every write asks, and `view.isFenced` would be a cross-module call.
-  var isFenced: Bool { held.isFenced }
-
-  /// Whether the replies to writes must be held until the write lease is renewed.
-  @inline(__always) var lacksWriteLease: Bool { held.writeLease.endMilliseconds <= now }
+  var isFenced: Bool { held.conditions.isFenced }
 
   /// Whether it can execute commands that name no key.
   var isUsable: Bool { ownsKeys && view.isServing }
@@ -204,7 +200,7 @@ final class Upstream: WorkerComponent {
   func noteWrite(_ client: Client) {
     client.writeGeneration = view.generation
     if stall.noteWrite(at: now) { requestFreshView() }
-    if held.writeLease.renewalMilliseconds <= now { renewWriteLease(for: client) }
+    if held.conditions.writeLease.isRenewalDue(at: Instant(now)) { renewWriteLease(for: client) }
   }
 
   /// Holds the replies to writes until the control plane has published its current view.

@@ -77,13 +77,13 @@ extension Worker {
   @inline(__always) func openLink(of client: Client, isWrite: Bool) -> Link? {
     let upstream = route(client)
     if isWrite {
-      guard !upstream.isFenced, configuration.driverLocks == nil, configuration.rewrites == nil
+      guard upstream.maySend(.write, of: client), configuration.driverLocks == nil,
+        configuration.rewrites == nil
       else { return nil }
       upstream.noteWrite(client)
     } else if !context.budget.largeReads.isEmpty {
       return nil
     }
-    // `noteWrite` may have made the view stale, so this check follows it.
     guard !upstream.held.isInspecting, let link = upstream.sharedLink(of: client), link.isReady,
       upstream.view.isServing
     else { return nil }
@@ -100,8 +100,8 @@ extension Worker {
     guard !first.isError, !first.isPush, link.isReady, link.isShared, !link.isDiscarding,
       link.deferred.isEmpty, !upstream.held.isInspecting, let entry = link.queue.firstIfSent,
       entry.kind == .client, entry.tries == 0, !entry.isSilent,
-      !upstream.lacksWriteLease || entry.traffic == .read,
       let client = clients[entry.client],
+      entry.traffic == .read || upstream.releasesWrites(of: client),
       entry.position + UInt64(entry.answered) == client.order.answered
     else { return nil }
     let left = entry.count - entry.answered

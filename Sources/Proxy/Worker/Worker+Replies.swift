@@ -85,8 +85,7 @@ extension Worker {
       return
     }
     guard let kind = link.queue.firstKind else { return upstream.closeLink(link, event: .closed) }
-    let isInspected = upstream.held.isInspecting || upstream.lacksWriteLease
-    let write = isInspected ? upstream.writeOfFirst(link, isError: isRefused) : nil
+    let write = isRefused || kind == .lead ? nil : upstream.writeOfFirst(link)
     if isRefused, !upstream.reauthenticator.isAuthReplyDue(link),
       upstream.errorHandler.interceptError(link, reply) || endRefusedRetry(link, reply)
         || hideRedirect(link, reply)

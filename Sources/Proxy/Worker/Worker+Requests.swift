@@ -239,7 +239,7 @@ extension Worker {
     case .stopped(let taken): return taken
     case .unknown:
       guard !client.pinned.isInUse else { return nil }
-      if upstream.pausesWrites(of: client), index.map({ table.facts($0).isWrite }) ?? true {
+      guard upstream.maySend(reader.effect(of: index, arguments), of: client) else {
         return upstream.awaitWrites(client)
       }
       return dedicated.pin(client, index, arguments, frame)
@@ -256,8 +256,7 @@ extension Worker {
     switch reader.route(of: index, facts, arguments, configuration) {
     case .pass:
       if facts.isWrite {
-        if upstream.pausesWrites(of: client), upstream.isFenced || !reader.isRead(index, arguments)
-        {
+        guard upstream.maySend(reader.effect(of: index, arguments), of: client) else {
           return upstream.awaitWrites(client)
         }
         upstream.noteWrite(client)
@@ -281,9 +280,7 @@ extension Worker {
     case .session(let kind): return sessions.handle(client, kind, arguments)
     case .pinned(let reason):
       guard context.checkArity(client, index, arguments) else { return .done }
-      if upstream.isFenced && dedicated.mayWrite(reason, facts)
-        || upstream.awaitsReplicas(client, for: index, arguments)
-      {
+      guard upstream.maySend(reader.effect(of: index, arguments), of: client) else {
         return upstream.awaitWrites(client)
       }
       if reason == .interrupt { return dedicated.interrupt(client, frame) }
@@ -327,7 +324,7 @@ extension Worker {
       context.finish(client)
       return .done
     }
-    if upstream.pausesWrites(of: client) { return upstream.awaitWrites(client) }
+    guard upstream.maySend(.write, of: client) else { return upstream.awaitWrites(client) }
     upstream.noteWrite(client)
     return forward(client, frame, .client, to: upstream)
   }

@@ -13,10 +13,14 @@ struct HeldReplies {
   private(set) var items: Deque<HeldReply> = []
   private var count: UInt64 = 0
   private var barrier = Barrier()
-  private var replication = ReplicationFacts()
+  private(set) var conditions = WriteConditions()
   private var lag = ReplicaLag()
-  private(set) var gate = ReplicaGate()
-  private(set) var writeLease: WriteLease
+  private(set) var gate = ReplicaGate() { didSet { conditions.lacksReplicas = gate.isClosed } }
+  private let hostLoss: HostLossTiming?
+  /// Nil without host loss detection.
+  private var writeLease: WriteLease? {
+    didSet { conditions.writeLease = writeLease?.term ?? .unlimited }
+  }
   /// Whether the current round began while the gate was closed.
   private var isProbing = false
   /// Whether the last round calls for a fresh view of the replicas.
@@ -26,24 +30,10 @@ struct HeldReplies {
   private(set) var replicatedClients = 0
   private var inSyncClients = 0
   private(set) var provisional = ProvisionalWrites()
-  /// Whether new writes and the replies to writes in flight must wait.
-  private(set) var isFenced = false
-  /// Whether this process may have been stalled. If another master took over meanwhile, writes that
-  /// this one acknowledges are lost.
-  private(set) var isViewStale = false
-  /// Whether the master is out of use and may have been replaced. A frozen master that wakes after
-  /// its replacement acknowledges its queued writes, and then loses them.
-  private(set) var isMasterUnverified = false
-  /// Whether any write's reply may have to be held or recorded: under a fence, with a stale view or
-  /// an unverified master, or until a sentinel has confirmed the generation.
-  private var isViewUncertain = false
-  /// When the replicas began to follow the master; `notYet` while a planned failover reconfigures
-  /// them, or the master is provisional.
-  private var replicatingMilliseconds: Int64 = .min
-  private static let notYet = Int64.max / 2
 
   init(_ configuration: ProxyConfiguration) {
-    writeLease = WriteLease(configuration.hostLoss)
+    hostLoss = configuration.hostLoss
+    writeLease = hostLoss.map { WriteLease($0) }
     minReplicas = configuration.minReplicas
   }
 
@@ -52,34 +42,35 @@ struct HeldReplies {
     items.lazy.filter { $0.due.client == client }.map(\.due.position).max()
   }
   /// Whether replies are inspected individually.
-  var isInspecting: Bool { isViewUncertain || replicatedClients > 0 }
-  var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty || writeLease.isEnabled }
+  var isInspecting: Bool {
+    replicatedClients > 0 || conditions.isFenced || conditions.isViewStale
+      || conditions.master == .unverified || conditions.master == .provisional
+  }
+  var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty || hostLoss != nil }
+  private var replication: ReplicationFacts { conditions.replication }
 
   mutating func follow(
     _ view: MasterView, after previous: MasterView, isStallSuspected: Bool, at now: Int64
   ) {
-    replication.follow(view)
+    conditions.follow(view)
     gate.follow(view, after: previous, minReplicas: minReplicas, at: now)
-    writeLease.follow(view, after: previous, at: now)
-    if view.generation != previous.generation { lag = ReplicaLag() }
+    if view.generation != previous.generation {
+      lag = ReplicaLag()
+      writeLease = hostLoss.map { WriteLease($0, isSuccessor: previous.address != nil) }
+    }
+    writeLease?.follow(view, at: Instant(now))
     if view.roster != previous.roster { barrier.requirementsChanged() }
-    isFenced = view.isFenced
     if view.areReplicasAwaited || view.isProvisional {
-      replicatingMilliseconds = Self.notYet
-    } else if replicatingMilliseconds == Self.notYet {
-      replicatingMilliseconds = now
+      conditions.following = .notYet
+    } else if conditions.following == .notYet {
+      conditions.following = .since(Instant(now))
     }
     // A view is serving only after the control plane has verified the master.
-    if view.isServing, !isStallSuspected { isViewStale = false }
-    isMasterUnverified = !view.isServing && !view.isHopeless
-    isViewUncertain = isFenced || isViewStale || isMasterUnverified || view.isProvisional
+    if view.isServing, !isStallSuspected { conditions.isViewStale = false }
   }
 
   /// Holds the replies to writes until a fresh view arrives.
-  mutating func markViewStale() {
-    isViewStale = true
-    isViewUncertain = true
-  }
+  mutating func markViewStale() { conditions.isViewStale = true }
 
   mutating func append(_ reply: HeldReply) {
     var item = reply
@@ -90,10 +81,11 @@ struct HeldReplies {
 
   /// The new master has all of its predecessor's writes, so its replicas can confirm them.
   mutating func carryWritesOver(to generation: UInt64, at now: Int64) {
-    for index in items.indices where items[index].purpose == .write {
-      (items[index].generation, items[index].progress) = (generation, HeldReply.Progress())
+    for index in items.indices where items[index].facts.purpose == .write {
+      (items[index].facts.generation, items[index].facts.progress) = (generation, .init())
+      items[index].coverage = ReplicaCoverage()
     }
-    replicatingMilliseconds = max(replicatingMilliseconds, now)
+    if conditions.following != .notYet { conditions.following = .since(Instant(now)) }
   }
 
   mutating func take(where isOver: (HeldReply) -> Bool) -> [HeldReply] {
@@ -107,66 +99,45 @@ struct HeldReplies {
     return taken
   }
 
-  mutating func takeCertain(_ view: MasterView) -> [HeldReply] {
-    guard !isViewStale else { return [] }
-    let (generation, covered) = (view.generation, view.fence?.coveredMilliseconds)
-    return take { [isMasterUnverified, replication, end = writeLease.endMilliseconds] item in
-      guard item.generation == generation, item.wantedCount(replication) == nil else {
-        return false
-      }
-      guard let covered else {
-        return (item.replicas != nil || !isMasterUnverified) && !item.awaitsWriteLease(ending: end)
-      }
-      // The replica to be promoted has a covered write, which therefore needs no write lease.
-      return item.purpose == .wait || item.arrivedMilliseconds < covered
-    }
-  }
-
-  // MARK: Timeouts
-
-  /// Returns when a hold ends.
-  ///
-  /// For an in-sync write, the timeout applies only to a shortage of replicas. Otherwise the write
-  /// waits for a failover, or for a replica to leave the set, like any other request.
-  func end(of item: HeldReply, waitMilliseconds: Int64) -> Int64 {
-    item.isInSyncWrite && !gate.isClosed
-      ? item.latestEnd(waitMilliseconds)
-      : item.timeoutEnd(
-        replicatingSince: replicatingMilliseconds, waitMilliseconds: waitMilliseconds)
-  }
-
   /// Closes the gate if an in-sync write is about to fail, so that later ones are not sent.
-  mutating func closeGateIfOverdue(waitMilliseconds: Int64, at now: Int64) {
+  mutating func closeGateIfOverdue(at now: Instant) {
     guard !gate.isClosed else { return }
-    let isOverdue = items.contains { item in
-      guard item.isInSyncWrite, !item.progress.isOnPromotable else { return false }
-      let timeout = item.deadlineMilliseconds - item.arrivedMilliseconds
-      let end = item.timeoutEnd(
-        replicatingSince: replicatingMilliseconds, waitMilliseconds: waitMilliseconds)
+    let isOverdue = items.lazy.map(\.facts).contains { reply in
+      guard reply.isInSyncWrite, !reply.progress.isOnPromotable else { return false }
+      let timeout = reply.timeout
       // After a pause of the master itself, the replicas get a few more rounds.
-      let roundsMin = max(1, min(4, Int(timeout) / Barrier.sliceMilliseconds))
-      return now >= item.latestEnd(waitMilliseconds)
-        || now >= end && item.progress.shortRoundCount >= roundsMin
+      let roundsMin = max(1, min(4, Int(timeout.count) / Barrier.sliceMilliseconds))
+      return now >= reply.latestEnd
+        || now >= conditions.end(of: timeout, for: reply)
+          && reply.progress.shortRoundCount >= roundsMin
     }
     if isOverdue { gate.close() }
   }
 
   // MARK: The write lease
 
-  func awaitsWriteLease(_ item: HeldReply) -> Bool {
-    item.awaitsWriteLease(ending: writeLease.endMilliseconds)
+  /// When the oldest reply that is held for the write lease arrived. Each batch of any client's
+  /// replies asks, so the replies that the write lease covers are skipped by bisection.
+  private func writeLeaseAwaitedSince(at now: Instant) -> Instant? {
+    guard !conditions.writeLease.covers(now) else { return nil }
+    var (low, high) = (0, items.count)
+    while low < high {
+      let middle = (low + high) / 2
+      if conditions.writeLease.covers(items[middle].facts.arrived) {
+        low = middle + 1
+      } else {
+        high = middle
+      }
+    }
+    return items[low...].first { conditions.awaitsWriteLease($0.facts) }?.facts.arrived
   }
 
-  /// When the oldest reply that is held for the write lease arrived.
-  private func writeLeaseAwaitedSince(at now: Int64) -> Int64? {
-    guard now >= writeLease.endMilliseconds else { return nil }
-    return items.first(where: awaitsWriteLease)?.arrivedMilliseconds
-  }
+  mutating func wantWriteLease(at now: Instant) { writeLease?.want(at: now) }
 
-  mutating func wantWriteLease(at now: Int64) { writeLease.want(at: now) }
-
-  mutating func shouldAskVoters(at now: Int64) -> Bool {
-    writeLease.shouldAskVoters(awaitedSince: writeLeaseAwaitedSince(at: now), at: now)
+  mutating func shouldAskVoters(_ view: MasterView, at now: Instant) -> Bool {
+    guard conditions.writeLease.isRenewalDue(at: now) else { return false }
+    let since = writeLeaseAwaitedSince(at: now)
+    return writeLease?.shouldAskVoters(awaitedSince: since, view, at: now) ?? false
   }
 
   // MARK: Replicas
@@ -177,16 +148,16 @@ struct HeldReplies {
   /// provisional master's replicas prove nothing: they lose its writes too if it is abandoned.
   func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
     guard barrier.mayAsk(at: now) else { return nil }
-    let isAwaited = writeLeaseAwaitedSince(at: now) != nil
-    let ofWriteLease = writeLease.wantedReplicas(isAwaited: isAwaited, at: now)
+    let isAwaited = writeLeaseAwaitedSince(at: Instant(now)) != nil
+    let ofWriteLease = writeLease?.wantedReplicas(isAwaited: isAwaited, view, at: Instant(now))
     guard !items.isEmpty || isProbeDue(at: now) || ofWriteLease != nil, !view.isProvisional else {
       return nil
     }
     let generation = view.generation
     var (ofWrites, ofConfirmations): (Int?, Int?)
-    for item in items where item.generation == generation {
-      guard let count = item.wantedCount(replication) else { continue }
-      if item.purpose == .confirmation {
+    for item in items where item.facts.generation == generation {
+      guard let count = conditions.wantedReplicas(for: item.facts) else { continue }
+      if item.facts.purpose == .confirmation {
         ofConfirmations = max(ofConfirmations ?? 0, count)
       } else {
         ofWrites = max(ofWrites ?? 0, count)
@@ -200,11 +171,11 @@ struct HeldReplies {
 
   private func isProbeDue(at now: Int64) -> Bool { inSyncClients > 0 && gate.isProbeDue(at: now) }
 
-  mutating func ask(for count: Int, at now: Int64) -> [[UInt8]] {
+  mutating func ask(for count: Int, _ view: MasterView, at now: Int64) -> [[UInt8]] {
     isProbing = inSyncClients > 0 && gate.isClosed
     let identifiesReplicas =
-      isProbing || writeLease.needsIdentities(at: now)
-      || items.contains { $0.needsIdentities(replication) }
+      isProbing || writeLease?.needsIdentities(view, at: Instant(now)) == true
+      || items.contains { $0.facts.needsIdentities(replication) }
     return barrier.ask(
       for: count, identifiesReplicas: identifiesReplicas, coveredBelow: self.count, at: now)
   }
@@ -217,7 +188,8 @@ struct HeldReplies {
   ) -> Bool {
     let answer = barrier.answered(reply, at: now)
     if let progress = answer?.progress { lag.observe(offset: progress.offset, at: now) }
-    writeLease.roundEnded(answer, askedAt: barrier.asked.milliseconds, view, at: now)
+    let askedAt = Instant(barrier.asked.milliseconds)
+    writeLease?.roundEnded(answer, askedAt: askedAt, view, at: Instant(now))
     let lacksReplica = recordProgress(answer, view)
     updateGate(answer, view, at: now)
     // A round that ended early only needs to be repeated for more replicas.
@@ -229,60 +201,58 @@ struct HeldReplies {
 
   /// Applies a round to the replies that it covers. Returns whether an in-sync one still waits.
   private mutating func recordProgress(_ answer: Barrier.Answer?, _ view: MasterView) -> Bool {
-    var last: HeldReply?
+    var last: (reply: ReplyFacts, isOnPromotable: Bool, coverage: ReplicaCoverage)?
     var lacksReplica = false
     // After a full synchronization, a replica takes a second or two to begin acknowledging.
     let isAnyJoining = answer?.progress?.replicas.contains { $0.offset == 0 } ?? false
     for index in items.indices where items[index].number < barrier.coveredBelow {
-      var progress = items[index].progress
-      var isJudged = false
-      progress.reachedCount = max(progress.reachedCount, answer?.count ?? -1)
-      if let found = answer?.progress, items[index].needsIdentities(replication) {
-        progress.offset = progress.offset ?? found.offset
-        if let last, last.progress.offset == progress.offset, last.purpose == items[index].purpose,
-          last.replicas == items[index].replicas
+      var reply = items[index].facts
+      reply.progress.reachedCount = max(reply.progress.reachedCount, answer?.count ?? -1)
+      if let found = answer?.progress, reply.needsIdentities(replication) {
+        let offset = reply.progress.offset ?? found.offset
+        reply.progress.offset = offset
+        // Writes of the same round share their result.
+        if last?.reply.progress.offset != offset || last?.reply.purpose != reply.purpose
+          || last?.reply.replicas != reply.replicas
         {
-          // Writes of the same round share their result.
-          progress.isOnPromotable = last.progress.isOnPromotable
-          progress.coverage = last.progress.coverage
-        } else {
-          judge(&progress, of: items[index], found.replicas, view)
-          isJudged = true
+          last = judge(reply, offset, found.replicas, view).map { (reply, $0, $1) }
+        }
+        if let last {
+          reply.progress.isOnPromotable = last.isOnPromotable
+          items[index].coverage = last.coverage
         }
       }
-      if items[index].replicas == .inSync, !progress.isOnPromotable {
-        if answer == nil || progress.coverage.holderCount < minReplicas && !isAnyJoining {
-          progress.shortRoundCount += 1
+      if reply.replicas == .inSync, !reply.progress.isOnPromotable {
+        if answer == nil || items[index].coverage.holderCount < minReplicas && !isAnyJoining {
+          reply.progress.shortRoundCount += 1
         }
         lacksReplica = true
       }
-      items[index].progress = progress
-      if isJudged { last = items[index] }
+      items[index].facts = reply
     }
     return lacksReplica
   }
 
+  /// Returns nil if the replicas are not known.
   private mutating func judge(
-    _ progress: inout HeldReply.Progress, of item: HeldReply, _ connected: [ConnectedReplica],
-    _ view: MasterView
-  ) {
-    guard let offset = progress.offset else { return }
-    if item.replicas == .inSync {
-      guard let coverage = inSyncCoverage(of: offset, connected, view) else { return }
+    _ reply: ReplyFacts, _ offset: UInt64, _ connected: [ConnectedReplica], _ view: MasterView
+  ) -> (isOnPromotable: Bool, coverage: ReplicaCoverage)? {
+    if reply.replicas == .inSync {
+      guard let coverage = inSyncCoverage(of: offset, connected, view) else { return nil }
       // A revocation counts as confirmed only if a replica has it, or the master has none.
-      let fewest = item.purpose == .write ? minReplicas : min(1, replication.promotableCount)
-      progress.coverage = coverage
-      progress.isOnPromotable = coverage.isSufficient(minReplicas: fewest)
-      replication.inSyncCount =
-        progress.isOnPromotable
-        ? coverage.holderCount : min(replication.inSyncCount, connected.count)
-    } else if let roster = view.roster, item.purpose == .confirmation || item.replicas == .all {
-      progress.coverage = roster.coverage(
-        of: offset, connected, exempting: item.purpose == .write ? .none : .down)
-      progress.isOnPromotable = progress.coverage.missing.isEmpty
-    } else {
-      progress.isOnPromotable = view.roster?.isOnAnyPromotable(offset, connected) ?? false
+      let fewest = reply.purpose == .write ? minReplicas : min(1, replication.promotableCount)
+      let isSufficient = coverage.isSufficient(minReplicas: fewest)
+      conditions.replication.inSyncCount =
+        isSufficient ? coverage.holderCount : min(replication.inSyncCount, connected.count)
+      return (isSufficient, coverage)
     }
+    guard let roster = view.roster else { return nil }
+    guard reply.purpose == .confirmation || reply.replicas == .all else {
+      return (roster.isOnAnyPromotable(offset, connected), ReplicaCoverage())
+    }
+    let coverage = roster.coverage(
+      of: offset, connected, exempting: reply.purpose == .write ? .none : .down)
+    return (coverage.missing.isEmpty, coverage)
   }
 
   private func inSyncCoverage(

@@ -43,7 +43,7 @@ struct RejoinCheck {
 extension Upstream {
   /// Whether replies are held that a ``RejoinCheck`` of the current master could still save.
   var awaitsRejoin: Bool {
-    rejoin.result == .unknown && held.items.contains { $0.purpose == .write }
+    rejoin.result == .unknown && held.items.contains { $0.facts.purpose == .write }
       && pool.all.contains { $0.isShared && $0.isReady }
   }
 

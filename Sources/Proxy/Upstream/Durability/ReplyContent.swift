@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Sessions
 
 /// What the reply to a write carries. That decides whether an error may replace the reply if the
 /// write cannot be confirmed.
-enum ReplyContent {
+enum ReplyContent: CaseIterable {
   /// Nothing but the outcome of the write.
   case acknowledgement
   /// Data that the command has removed or only read, as in `LPOP` and `GETEX`. It is always
@@ -12,6 +13,13 @@ enum ReplyContent {
   /// Strings that may exist nowhere else, such as a script's result. The reply also acknowledges a
   /// write, so it is delivered only while the master that has this write stays in use.
   case dataAndAcknowledgement
+  /// A new session's id, without which the user could not reach the session.
+  case sessionID
+  /// The result of a logout, which reports a missing confirmation as `pending`.
+  case revocation
+
+  /// Whether delivering the reply unconfirmed acknowledges a write that the replicas lack.
+  var acknowledgesUnconfirmed: Bool { self == .dataAndAcknowledgement || self == .sessionID }
 
   /// The non-blocking commands whose reply is ``data`` whatever their arguments are.
   static let dataCommands: Set = [
@@ -41,20 +49,28 @@ enum ReplyContent {
     }
   }
 
+  init(of command: SessionCommand) {
+    self =
+      command.isRevocation
+      ? .revocation : command.answersUnconfirmed ? .sessionID : .acknowledgement
+  }
+
   static func returnsOldValue(_ name: String, _ arguments: RequestArguments) -> Bool {
     name == "GETSET"
       || name == "SET" && (3..<max(3, arguments.count)).contains { arguments.matches($0, "GET") }
   }
 
   /// What this particular reply carries. Numbers, statuses and nulls are not data.
-  func narrowed(to reply: [UInt8]) -> ReplyContent {
+  func narrowed(to reply: UnsafeRawBufferPointer) -> ReplyContent {
     guard self == .dataAndAcknowledgement else { return self }
     // No payload precedes the first string's header, so the reply need not be parsed.
-    let hasString = reply.lazy.split(separator: UInt8(ascii: "\n")).contains { line in
-      line.first == UInt8(ascii: "=")
-        || line.first == UInt8(ascii: "$") && !line.starts(with: "$-".utf8)
+    var rest = reply[...]
+    while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
+      if rest.first == UInt8(ascii: "=") { return self }
+      if rest.first == UInt8(ascii: "$"), !rest.starts(with: "$-".utf8) { return self }
+      rest = rest[(end + 1)...]
     }
-    return hasString ? self : .acknowledgement
+    return .acknowledgement
   }
 }
 

@@ -100,7 +100,7 @@ struct ErrorHandler: UpstreamComponent {
   private func repeatOnDedicated(_ link: Link, _ entry: InFlightEntry, behind load: [UInt8]) -> Bool
   {
     guard link.queue.replyCount == 1, entry.kind == .client,
-      let client = clients[entry.client], !upstream.pausesWrites(of: client),
+      let client = clients[entry.client], upstream.maySend(.write, of: client),
       let command = reader.first(of: link),
       let due = link.queue.takeReply()
     else { return false }

@@ -113,16 +113,15 @@ struct Retries: UpstreamComponent {
 
   /// Whether a command is a write that must wait for the end of a fence or for replicas.
   func isPaused(_ command: DeferredCommand, of client: Client) -> Bool {
-    guard upstream.pausesWrites(of: client) else { return false }
-    guard !upstream.isFenced else { return isDeferredWrite(command, of: client) }
-    return command.due.kind == .sessionCall
-      ? upstream.awaitsReplicas(client, for: client.sessionRuns[command.due.position])
-      : reader.isWrite(command.bytes) && !reader.isRead(command.bytes)
+    !upstream.maySend(effect(of: command, of: client), of: client)
   }
 
-  func isDeferredWrite(_ command: DeferredCommand, of client: Client) -> Bool {
-    guard command.due.kind == .sessionCall else { return reader.isWrite(command.bytes) }
-    return client.sessionRuns[command.due.position]?.call?.isWrite ?? true
+  private func effect(of command: DeferredCommand, of client: Client) -> Effect {
+    guard command.due.kind == .sessionCall else { return reader.effect(of: command.bytes) }
+    guard let run = client.sessionRuns[command.due.position], let call = run.call else {
+      return .continuation
+    }
+    return Effect(of: call, in: run)
   }
 
   /// Ends the deferred commands that are superseded by the write that is being answered.

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+// Running the rounds that confirm writes and renew the write lease.
+extension Upstream {
+  /// Handles a reply on the barrier connection.
+  func receiveBarrierReply(_ kind: EntryKind, _ reply: UnsafeRawBufferPointer) {
+    if kind == .barrierMark { return held.marked(reply) }
+    let wasGateClosed = held.gate.isClosed
+    guard held.answered(reply, view, at: now) else { return askVoters() }
+    if held.isReportDue { requestReplicaView() }
+    releaseHeld()
+    if wasGateClosed, !held.gate.isClosed { resumeRequests() }
+    askReplicas()
+  }
+
+  /// Asks the control plane whether a replica that writes wait for has left the in-sync set.
+  func requestReplicaView() {
+    guard configuration.cluster != nil else {
+      return report(LinkReport(generation: view.generation, request: .replicas))
+    }
+    context.outbox.append(ClusterReport.staleView(shard: id.index))
+  }
+
+  /// Starts a renewal in parallel with the write, whose reply then waits for one round at most.
+  @inline(never) func renewWriteLease(for client: Client) {
+    // The round that confirms a replicated write renews the write lease too.
+    guard !client.durability.isReplicated else { return }
+    held.wantWriteLease(at: Instant(now))
+    askReplicas()
+  }
+
+  /// Asks the control plane to renew the write lease, if the replicas do not.
+  private func askVoters() {
+    guard held.shouldAskVoters(view, at: Instant(now)), view.isServing, !isFenced else { return }
+    guard configuration.cluster != nil else {
+      return report(LinkReport(generation: view.generation, request: .confirmation))
+    }
+    context.outbox.append(ClusterReport.confirmationWanted(shard: id.index))
+  }
+
+  /// Starts a barrier round if a held reply or the write lease needs one and none is in progress.
+  func askReplicas() {
+    askVoters()
+    guard let count = held.wantedReplicas(view, at: now) else { return }
+    guard let link = pool.barrier else {
+      makeBarrierLink()
+      return makeLinks()
+    }
+    guard link.isReady, view.isServing else { return }
+    let commands = held.ask(for: count, view, at: now)
+    for (index, command) in commands.enumerated() {
+      let kind: EntryKind = index == commands.count - 1 ? .barrier : .barrierMark
+      command.withUnsafeBytes { enqueue($0, .nobody, 0, kind, on: link) }
+    }
+  }
+
+  func setDurability(_ client: Client, _ durability: WritePolicy) {
+    held.setDurability(client, durability)
+    if durability.isReplicated {
+      makeBarrierLink()
+      makeLinks()
+    }
+  }
+
+  private func makeBarrierLink() {
+    guard pool.barrier == nil, held.needsBarrier else { return }
+    _ = pool.make(.barrier, for: self)
+  }
+}

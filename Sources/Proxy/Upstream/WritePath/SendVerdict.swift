@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// Whether a request may be sent. Like any request, it also needs a connection to the master.
+enum SendVerdict: Equatable {
+  enum Reason {
+    /// A failover is replacing the master.
+    case fence
+    /// Too few replicas are in sync to confirm a write.
+    case replicas
+    /// A majority of the sentinels has yet to confirm the master.
+    case confirmation
+  }
+
+  case send
+  case wait(Reason)
+}
+
+extension WriteConditions {
+  /// The one answer to "may this write be sent?".
+  @inline(__always) func sendVerdict(_ effect: Effect, _ policy: WritePolicy) -> SendVerdict {
+    let ofReplicas: SendVerdict = lacksReplicas && policy.isInSync ? .wait(.replicas) : .send
+    switch effect {
+    case .read: return .send
+    case .comparison: return ofReplicas
+    case .background, .touch, .continuation: return isFenced ? .wait(.fence) : .send
+    case .lock where master != .confirmed: return .wait(.confirmation)
+    case .write, .blockingPop, .lock: return isFenced ? .wait(.fence) : ofReplicas
+    }
+  }
+}
+
+// Outside a worker, only the view is known.
+extension MasterView {
+  /// - Parameter minReplicas: 0 unless writes wait for the in-sync set.
+  package func grantsLocks(minReplicas: Int) -> Bool { sendVerdict(.lock, minReplicas) == .send }
+
+  package func lacksReplicas(minReplicas: Int) -> Bool {
+    sendVerdict(.comparison, minReplicas) == .wait(.replicas)
+  }
+
+  private func sendVerdict(_ effect: Effect, _ minReplicas: Int) -> SendVerdict {
+    var conditions = WriteConditions(lacksReplicas: !hasReplicas(atLeast: minReplicas))
+    conditions.follow(self)
+    return conditions.sendVerdict(effect, .replicated(.inSync, timeoutMilliseconds: 0))
+  }
+}

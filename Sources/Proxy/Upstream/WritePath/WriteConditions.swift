@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// Everything about a master that decides whether a write may be sent (``SendVerdict``), and
+/// whether its reply may be released (``ReplyVerdict``).
+struct WriteConditions {
+  enum Master: CaseIterable {
+    case confirmed
+    /// In use, although no majority of the sentinels has confirmed it.
+    case provisional
+    /// Out of use, and possibly replaced. A frozen master that wakes after its replacement
+    /// acknowledges its queued writes, and then loses them.
+    case unverified
+    /// Out of use, but no failover can replace it.
+    case irreplaceable
+  }
+
+  enum Fence: Equatable {
+    case none
+    /// The replica to be promoted has the writes that were answered before `covered`.
+    case raised(covered: Instant)
+  }
+
+  /// Whether the replicas follow the master.
+  enum Following: Equatable {
+    case always
+    /// A planned failover is reconfiguring them, or the master is provisional.
+    case notYet
+    case since(Instant)
+  }
+
+  var generation: UInt64 = 0
+  var master = Master.confirmed
+  var fence = Fence.none
+  /// Whether this process may have been stalled. If another master took over meanwhile, writes that
+  /// this one acknowledges are lost.
+  var isViewStale = false
+  /// Whether the ``ReplicaGate`` is closed.
+  var lacksReplicas = false
+  /// Whether the master may be on the minority side of a partition.
+  var mayBeCutOff = false
+  var writeLease = WriteLease.Term.unlimited
+  var following = Following.always
+  var replication = ReplicationFacts()
+
+  var isFenced: Bool { fence != .none }
+
+  mutating func follow(_ view: MasterView) {
+    generation = view.generation
+    master =
+      switch view.state {
+      case .serving(let isProvisional): isProvisional ? .provisional : .confirmed
+      case .waiting: .unverified
+      case .hopeless: .irreplaceable
+      }
+    fence = view.fence.map { .raised(covered: Instant($0.coveredMilliseconds)) } ?? .none
+    mayBeCutOff = view.mayBeCutOff
+    replication.follow(view)
+  }
+}
+
+/// What every held reply needs to know about the replicas. It is copied from the view, because each
+/// reply asks several times and the view's accessors are cross-module calls.
+struct ReplicationFacts {
+  private(set) var hasRoster = false
+  private(set) var hasUnpromotable = false
+  private(set) var promotableCount = 0
+  /// How many acknowledgements are likely to be enough for a session command's confirmation, and
+  /// for the in-sync set. Both are only hints for the first `WAIT`.
+  private(set) var expectedCount = 0
+  var inSyncCount = 0
+
+  mutating func follow(_ view: MasterView) {
+    hasRoster = view.roster != nil
+    hasUnpromotable = view.roster?.hasUnpromotable ?? false
+    promotableCount = view.replicaCount
+    expectedCount = view.roster?.expectedCount ?? 0
+  }
+}
