@@ -181,9 +181,10 @@ public struct RedisCall: Sendable, Equatable {
       // The first read is the session's own.
       calls[0].acknowledgesWrite = acknowledgesWrite
     }
-    // A later call on another shard does not cover a background write.
+    // A later call on another shard does not cover a background write. A read's new expiry needs no
+    // cover.
     for index in calls.indices where calls[index].isWrite && !calls[index].isOptional {
-      calls[index].acknowledgesWrite = true
+      calls[index].acknowledgesWrite = calls[index].script?.name != SessionScript.get.name
     }
     return calls
   }
