@@ -178,9 +178,10 @@ import Testing
     }
   }
 
-  @Test func aRepeatedLogoutEndsASessionThatWasAdoptedAfterTheFailover() async throws {
+  @Test(arguments: [true, false])
+  func aRepeatedLogoutEndsASessionThatWasAdoptedAfterTheFailover(isNamed: Bool) async throws {
     try await withSessions { rig, unnamed in
-      let shop = try Self.shop(rig)
+      let shop = try isNamed ? Self.shop(rig) : rig.connect()
       _ = try shop.create("cart", "USER", "ann")
       shop.isConfirming = false
       try shop.run("LOGOUTALL", "ann")
@@ -190,6 +191,70 @@ import Testing
       #expect(try shop.run("GET", id).word == "answer")
       try shop.run(.retry(pending, SessionContext(rig.configuration)))
       #expect(try shop.run("GET", id).word == "nil")
+    }
+  }
+
+  @Test(arguments: [false, true])
+  func aLoginOnASlowClockIsAdopted(regenerates: Bool) async throws {
+    try await withSessions { rig, _ in
+      let (slow, shop) = (try Self.shop(rig), try Self.shop(rig, switchingIn: -10))
+      (slow.selector, slow.unixSeconds) = (shop.selector, shop.unixSeconds - 1)
+      var id = text(try slow.create("cart"))
+      if regenerates { id = try #require(try slow.run("REGENERATE", id, "USER", "ann")["id"].text) }
+      #expect(try shop.run("GET", id)["data"].text == "cart")
+    }
+  }
+
+  /// The logout runs before each step of the adoption, and after its last one.
+  @Test func aLogoutOnASlowClockEndsAdoptedSessions() async throws {
+    try await withSessions { rig, _ in
+      let (slow, shop) = (try Self.shop(rig), try Self.shop(rig))
+      (slow.selector, slow.unixSeconds) = (shop.selector, shop.unixSeconds - 1)
+      for step in 1...24 {
+        let id = text(try slow.create("cart", "USER", "user-\(step)"))
+        var isLoggedOut = false
+        shop.beforeCall = { [unowned shop] _ in
+          guard shop.calls.count == step else { return }
+          isLoggedOut = try slow.run("LOGOUTALL", "user-\(step)").word == "answer"
+        }
+        try shop.run("GET", id)
+        shop.beforeCall = nil
+        if !isLoggedOut {
+          #expect(try slow.run("LOGOUTALL", "user-\(step)")["count"] == .integer(1))
+        }
+        #expect(try shop.run("GET", id).word == "nil", "step \(step)")
+      }
+      try slow.run("LOGOUTALL", "ann")
+      let later = text(try slow.create("cart", "USER", "ann"))
+      #expect(try shop.run("GET", later).word == "answer", "a later login is not affected")
+    }
+  }
+
+  @Test(arguments: ["DESTROY $id", "LOGOUTALL ann"])
+  func aPendingLogoutFromBeforeTheSwitchEndsTheAdoptedSession(_ line: String) async throws {
+    try await withSessions { rig, unnamed in
+      let (early, shop) = (try Self.shop(rig), try Self.shop(rig))
+      early.unixSeconds -= 3600
+      let id = text(try early.create("cart", "USER", "ann"))
+      early.isConfirming = false
+      try early.run(Self.words(line, id: id))
+      let pending = try #require(early.last?.pendingRevocations)
+      _ = try unnamed.client.command([bytes("DEL")] + unnamed.allKeys())
+      _ = try unnamed.create("cart", "ID", id, "USER", "ann")
+      #expect(try shop.run("GET", id).word == "answer")
+      for revocation in pending {
+        try shop.run(.retry(revocation, SessionContext(rig.configuration)))
+      }
+      #expect(try shop.run("GET", id).word == "nil")
+    }
+  }
+
+  @Test func aLogoutDeletesKeysThatWereAttachedBeforeTheSwitch() async throws {
+    try await withSessions { rig, unnamed in
+      _ = try unnamed.redis(bytes("SETEX"), bytes("app:1"), bytes(600), bytes("cart"))
+      try unnamed.run("ATTACH", "ann", "app:1")
+      #expect(try Self.shop(rig).run("LOGOUTALL", "ann")["count"] == .integer(1))
+      #expect(try unnamed.redis(bytes("EXISTS"), bytes("app:1")) == .integer(0))
     }
   }
 

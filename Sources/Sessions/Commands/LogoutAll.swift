@@ -23,7 +23,11 @@ extension SessionContext {
         except = SessionID(try reader.value(of: option)).map { target($0, reader) }
       }
     }
-    return UserLogout(self, user: user, nonce: nonce(&random), except: except, spared: spared)
+    let former = reader.request.adoptionCutoffMilliseconds.map { _ in
+      Namespace.unnamed.stored(user: reader.request.namespace.user(stored: user))
+    }
+    return UserLogout(
+      self, user: user, formerUser: former, nonce: nonce(&random), except: except, spared: spared)
   }
 }
 
@@ -35,7 +39,9 @@ struct UserLogout: Procedure {
   private static let countedMax: Int64 = 10_000
 
   var flow: Flow<Self>
-  private let user: [UInt8]
+  let user: [UInt8]
+  /// During adoption, the same user without a name, whose attached keys are deleted too.
+  private let formerUser: [UInt8]?
   private let nonce: [UInt8]
   private var except: SessionTarget?
   /// The index entry of the attached key to keep.
@@ -50,11 +56,13 @@ struct UserLogout: Procedure {
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
-    _ context: SessionContext, user: [UInt8], nonce: [UInt8], except: SessionTarget?,
+    _ context: SessionContext, user: [UInt8], formerUser: [UInt8]?, nonce: [UInt8],
+    except: SessionTarget?,
     spared: [UInt8]
   ) {
     flow = Flow(context)
     self.user = user
+    self.formerUser = formerUser
     self.nonce = nonce
     self.except = except
     self.spared = spared
@@ -139,7 +147,10 @@ struct UserLogout: Procedure {
       work.flow.epochs.ofUser = former
       return work.end(page.filter { $0.member != work.spared }, revocation) { work, _ in
         work.countLeft { work in
-          work.detach(work.user, sparing: work.spared) { $0.detachFromIndex(after: page) }
+          work.detach(work.user, sparing: work.spared) { work in
+            guard let former = work.formerUser else { return work.detachFromIndex(after: page) }
+            return work.detach(former, sparing: work.spared) { $0.detachFromIndex(after: page) }
+          }
         }
       }
     }

@@ -41,8 +41,11 @@ package struct Namespace: Sendable, Hashable {
 
   /// The form of an id in Redis. The name comes last, because caches index by the first bytes.
   package func stored(_ id: SessionID, as storage: SessionConfiguration.IDStorage) -> [UInt8] {
-    isNamed ? id.stored(as: storage) + [Self.idSeparator] + name : id.stored(as: storage)
+    isNamed ? stored(unnamed: id.stored(as: storage)) : id.stored(as: storage)
   }
+
+  /// The stored id of an unnamed session once this namespace has adopted it.
+  func stored(unnamed: [UInt8]) -> [UInt8] { unnamed + [Self.idSeparator] + name }
 
   // MARK: Users
 

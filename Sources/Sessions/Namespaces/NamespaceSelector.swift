@@ -6,7 +6,7 @@
 /// rollout of the setting takes.
 package struct NamespaceSelector: Sendable, Equatable {
   package let namespace: Namespace
-  private let switchSeconds: Int64?
+  let switchSeconds: Int64?
 
   /// Adoption must end before the markers expire that keep it from undoing a logout.
   private static let adoptionSeconds = SessionKeys.markerMilliseconds / 1000
@@ -38,10 +38,10 @@ package struct NamespaceSelector: Sendable, Equatable {
     return [namespace, .unnamed]
   }
 
-  /// The time of the switch, if it is so near that a command can overlap with it, or that another
-  /// host's clock has passed it.
-  func imminentSwitchSeconds(atUnixSeconds now: Int64) -> Int64? {
-    switchSeconds.flatMap { ($0 - Self.overlapSeconds..<$0).contains(now) ? $0 : nil }
+  /// Whether the switch is so near that a command can overlap with it, or that another host's clock
+  /// has passed it.
+  func isSwitchImminent(atUnixSeconds now: Int64) -> Bool {
+    switchSeconds.map { ($0 - Self.overlapSeconds..<$0).contains(now) } ?? false
   }
 
   /// Unnamed sessions created before the returned time are adopted. Nil if none are.

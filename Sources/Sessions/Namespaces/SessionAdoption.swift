@@ -17,6 +17,8 @@ struct SessionAdoption: Procedure {
     let expiryMilliseconds: Int64
     let absoluteMilliseconds: Int64
     let user: [UInt8]?
+    /// The unnamed user's epochs in which the session is live.
+    let epochs: [[UInt8]]
     /// The arguments for ``AdoptionScript/write``, without the user's fields.
     let arguments: [[UInt8]]
 
@@ -28,8 +30,9 @@ struct SessionAdoption: Procedure {
       (nowMilliseconds, absoluteMilliseconds) = (now, absolute)
       expiryMilliseconds = ttl < 0 ? absolute : now.addingClamped(ttl)
       user = fields["user"]?.bulk
+      epochs = ["epoch", "coming"].compactMap { fields[$0]?.bulk }.filter { !$0.isEmpty }
       let lock: [UInt8] = lockTTL > 0 ? answer.bytes(3) ?? [] : []
-      let kept = fields.filter { $0.key != "user" && $0.key != "claimed" }.sorted {
+      let kept = fields.filter { !["user", "claimed", "epoch", "coming"].contains($0.key) }.sorted {
         $0.key < $1.key
       }
       // The zeros keep a host from using its cache: see ``SessionScript/write``.
@@ -94,15 +97,18 @@ struct SessionAdoption: Procedure {
     }
   }
 
-  /// The logout marker is read after the epoch, so a logout that it misses revokes the copy.
+  /// Logouts are checked after the new epoch exists, so one that is missed here revokes the copy.
   private mutating func admit(_ original: Original) -> SessionStep {
     guard let unnamedUser = original.user else { return write(original, owner: nil) }
     let user = new.namespace.stored(user: old.namespace.user(stored: unnamedUser))
     let life = original.absoluteMilliseconds - original.nowMilliseconds
     return ensureEpoch(of: user, candidate: nonce, lifeMilliseconds: life, isUrgent: true) {
       work, epoch in
-      work.send([.command("EXISTS", [work.keys.logoutMarker(ofUser: user)])]) { work, found in
-        guard found == [.integer(0)], !work.context.pendingEpochs.hasLogout(of: user) else {
+      let marker = RedisCall.command("EXISTS", [work.keys.logoutMarker(ofUser: user)])
+      return work.readEpochs(of: unnamedUser, along: [marker]) { work, found in
+        let isLive = original.epochs.contains(work.flow.epochs.ofUser ?? [])
+        work.flow.epochs = Epochs(user: user, ofUser: epoch, global: work.flow.epochs.global)
+        guard isLive, found == [.integer(0)], !work.context.pendingEpochs.hasLogout(of: user) else {
           return work.retire(original)
         }
         let entry = work.context.reserving(work.new.stored, of: user, lifeMilliseconds: bytes(life))

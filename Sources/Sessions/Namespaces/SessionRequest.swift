@@ -43,9 +43,11 @@ package struct SessionRequest {
     selector?.adoptionCutoffMilliseconds(atUnixSeconds: unixSeconds)
   }
 
-  /// The same request as it would run after an imminent switch. Nil if there is none.
+  var isSwitchImminent: Bool { selector?.isSwitchImminent(atUnixSeconds: unixSeconds) ?? false }
+
+  /// The same request as it will run after the switch. Nil if no switch lies ahead.
   var afterSwitch: SessionRequest? {
-    guard let time = selector?.imminentSwitchSeconds(atUnixSeconds: unixSeconds) else { return nil }
+    guard let time = selector?.switchSeconds, unixSeconds < time else { return nil }
     var request = self
     request.unixSeconds = time
     return request

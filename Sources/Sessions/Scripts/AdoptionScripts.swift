@@ -19,10 +19,21 @@ enum AdoptionScript {
       end
       local names = {'claimed', 'data', 'size', 'idle', 'absolute', 'created', 'seen', 'user',
         'login', 'all', 'ip', 'meta', 'life', 'network', 'bits', 'mode', 'bind', 'fence',
-        \(Fragment.nonceFields)}
+        'epoch', 'coming', \(Fragment.nonceFields)}
       \(Fragment.readFields)
       return {'OK', now, call('PTTL', key), fields, call('GET', KEYS[2]), call('PTTL', KEYS[2])}
       """)
+
+  /// Moves a session's creation time back to `ARGV[1]`, so that the session can be adopted.
+  static let backdate = Script(
+    movable: "adoptbackdate",
+    """
+    local call, key = redis.call, KEYS[1]
+    if (tonumber(call('HGET', key, 'created')) or 0) > tonumber(ARGV[1]) then
+      call('HSET', key, 'created', ARGV[1])
+    end
+    return {'OK'}
+    """)
 
   /// Replaces a claimed session with a tombstone, whose TTL is `ARGV[1]`.
   static let finish = Script(

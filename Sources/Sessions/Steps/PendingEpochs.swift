@@ -93,14 +93,13 @@ extension Procedure {
     -> SessionStep
   {
     let user = logout.user
-    // An adoption that the failover has lost may have created the former epoch.
-    let mayLackEpoch = !user.isEmpty && logout.former.isEmpty || Namespace(ofUser: user).isNamed
+    // A login that the failover has lost may have created the user's former epoch.
     let call = RedisCall(
       UserScript.markAgain,
       [
         user.isEmpty ? keys.globalEpoch : keys.epoch(ofUser: user), keys.logoutMarker(ofUser: user),
       ],
-      [mayLackEpoch ? logout.current : [], event(for: logout), logout.former])
+      [user.isEmpty ? [] : logout.current, event(for: logout), logout.former])
     return run(call) { work, _ in next(&work) }
   }
 

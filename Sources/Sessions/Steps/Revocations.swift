@@ -87,11 +87,10 @@ struct RevocationRetry: Procedure {
     guard let epoch = revocation.epoch, !epoch.current.isEmpty else {
       return revokeMembers(from: 0)
     }
-    return restoreMarker(of: epoch) { work in
-      guard !epoch.former.isEmpty else { return work.revokeMembers(from: 0) }
-      let key = work.keys.epoch(ofUser: epoch.user)
-      return work.requireEpoch(notIn: work.earlierEpochs, at: key) { work in
-        work.repeatLogout(epoch) { $0.revokeMembers(from: 0) }
+    return requireEpoch(notIn: earlierEpochs, at: keys.epoch(ofUser: epoch.user)) { work in
+      work.restoreMarker(of: epoch) { work in
+        guard !epoch.former.isEmpty else { return work.revokeMembers(from: 0) }
+        return work.repeatLogout(epoch) { $0.revokeMembers(from: 0) }
       }
     }
   }
