@@ -183,7 +183,7 @@ extension Upstream {
     } else {
       link.queue.append(
         frame, client: client, position: position, kind: kind, isSilent: isSilent,
-        isSingle: isSingle || held.isInspecting, traffic: traffic,
+        isSingle: isSingle, traffic: traffic,
         nowMicroseconds: context.meter.nowMicroseconds, count: count)
     }
     context.outbox.queue(link)

@@ -84,7 +84,7 @@ extension Worker {
     } else if !context.budget.largeReads.isEmpty {
       return nil
     }
-    guard !upstream.held.isInspecting, let link = upstream.sharedLink(of: client), link.isReady,
+    guard let link = upstream.sharedLink(of: client), link.isReady,
       upstream.view.isServing
     else { return nil }
     return link
@@ -98,7 +98,7 @@ extension Worker {
     from start: Int
   ) -> Int? {
     guard !first.isError, !first.isPush, link.isReady, link.isShared, !link.isDiscarding,
-      link.deferred.isEmpty, !upstream.held.isInspecting, let entry = link.queue.firstIfSent,
+      link.deferred.isEmpty, let entry = link.queue.firstIfSent,
       entry.kind == .client, entry.tries == 0, !entry.isSilent,
       let client = clients[entry.client],
       entry.traffic == .read || upstream.releasesWrites(of: client),

@@ -41,11 +41,6 @@ struct HeldReplies {
   func lastPosition(of client: ClientID) -> UInt64? {
     items.lazy.filter { $0.due.client == client }.map(\.due.position).max()
   }
-  /// Whether replies are inspected individually.
-  var isInspecting: Bool {
-    replicatedClients > 0 || conditions.isFenced || conditions.isViewStale
-      || conditions.master == .unverified || conditions.master == .provisional
-  }
   var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty || hostLoss != nil }
   private var replication: ReplicationFacts { conditions.replication }
 
