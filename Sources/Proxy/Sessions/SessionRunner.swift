@@ -95,8 +95,7 @@ final class SessionRunner: WorkerComponent {
     let chosen =
       hasLargeCalls
       ? linkAmongLargeCalls(client, position, run, call) : link ?? upstream.sessionLink(of: client)
-    guard let link = chosen, link.isReady,
-      upstream.view.isServing, client.deferred.count == 0,
+    guard let link = chosen, upstream.isOpen(link), client.deferred.count == 0,
       upstream.maySend(upstream.effect(ofNext: call, in: run), of: client)
     else {
       upstream.probeReplicas(for: client)

@@ -21,7 +21,7 @@ struct ScriptLoader: UpstreamComponent {
 
   /// Loads the script that a client is about to call, if the master may lack it. Returns nil if the
   /// call can be sent now.
-  func prepare(_ client: Client, _ call: RequestArguments) -> Disposition? {
+  func prepare(_ client: Client, _ call: RequestArguments, isWrite: Bool) -> Disposition? {
     guard let digest = missingScript(of: call) else { return nil }
     guard let command = loadCommand(of: digest) else {
       client.deferred.unknownScriptsEnd = client.order.issued + 1
@@ -29,7 +29,7 @@ struct ScriptLoader: UpstreamComponent {
     }
     guard upstream.view.isServing else { return nil }
     guard client.dedicatedLink != nil else {
-      if let link = upstream.sharedLink(of: client), link.isReady {
+      if let link = upstream.sharedLink(of: client, isWrite: isWrite), link.isReady {
         load(digest, by: command, on: link)
       }
       return nil

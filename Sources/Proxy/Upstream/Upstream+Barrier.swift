@@ -3,9 +3,10 @@ import Failover
 
 // Running the rounds that confirm writes and renew the write lease.
 extension Upstream {
-  /// Handles a reply on the barrier connection.
-  func receiveBarrierReply(_ kind: EntryKind, _ reply: UnsafeRawBufferPointer) {
-    if kind == .barrierMark { return held.marked(reply) }
+  /// Handles a reply to a round's command, whose position is the round's number.
+  func receiveBarrierReply(_ due: DueReply, _ reply: UnsafeRawBufferPointer) {
+    guard held.barrier.link != nil, due.position == held.barrier.round else { return }
+    if due.kind == .barrierMark { return held.marked(reply) }
     let wasGateClosed = held.gate.isClosed
     guard held.answered(reply, view, at: now) else { return askVoters() }
     if held.isReportDue { requestReplicaView() }
@@ -43,15 +44,21 @@ extension Upstream {
   func askReplicas() {
     askVoters()
     guard let count = held.wantedReplicas(view, at: now) else { return }
+    // The round starts when the link is flushed, and then covers the new writes too.
+    if let link = pool.writeLink, mayCarryRound(link) { return context.outbox.queue(link) }
     guard let link = pool.barrier else {
       makeBarrierLink()
       return makeLinks()
     }
+    startRound(for: count, upcoming: nil, on: link)
+  }
+
+  func startRound(for count: Int, upcoming: ReplyFacts?, on link: Link) {
     guard link.isReady, view.isServing else { return }
-    let commands = held.ask(for: count, view, at: now)
+    let commands = held.ask(for: count, upcoming: upcoming, on: link.id, view, at: now)
     for (index, command) in commands.enumerated() {
       let kind: EntryKind = index == commands.count - 1 ? .barrier : .barrierMark
-      command.withUnsafeBytes { enqueue($0, .nobody, 0, kind, on: link) }
+      command.withUnsafeBytes { enqueue($0, .nobody, held.barrier.round, kind, on: link) }
     }
   }
 

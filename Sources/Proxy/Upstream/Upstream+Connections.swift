@@ -219,7 +219,7 @@ extension Upstream {
   func closeIdleGroups() {
     var used: Set<LinkGroupKey> = [home, sessionGroup]
     for client in routedClients {
-      used.insert(client.group)
+      used.formUnion([client.group, client.group.forWrites])
       if client.block == .master, let awaited = client.awaitedGroup { used.insert(awaited) }
     }
     for link in pool.takeIdleGroups(but: used, at: now) { closeLink(link, event: nil) }

@@ -54,7 +54,8 @@ extension Upstream {
 
   /// Answers a command, or holds its reply. `write` is the result of ``writeOfFirst(_:)``.
   func acknowledge(
-    _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, write: [UInt8]?
+    _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, write: [UInt8]?,
+    on link: Link
   ) {
     guard let write, let (effect, content) = classify(write, due, of: client) else {
       return complete(client, due, reply)
@@ -73,7 +74,9 @@ extension Upstream {
       || stall.isCertain ?? !(held.conditions.master == .unverified || facts.needsWriteLease)
     context.budget.charge(client, write.count)
     held.append(
-      HeldReply(due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait))
+      HeldReply(
+        due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait,
+        firstRound: held.barrier.firstRound(coveringReplyOn: link.id)))
   }
 
   /// Holds the reply to `WAIT`, or a session command's confirmation, until these replicas have all
@@ -87,7 +90,8 @@ extension Upstream {
       purpose: purpose, generation: view.generation, arrived: Instant(now), replicas: replicas,
       timeout: timeout)
     context.budget.charge(client, 0)
-    held.append(HeldReply(due: due, facts: facts))
+    held.append(
+      HeldReply(due: due, facts: facts, firstRound: held.barrier.firstRound(coveringReplyOn: nil)))
     askReplicas()
   }
 

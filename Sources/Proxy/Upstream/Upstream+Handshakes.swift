@@ -58,7 +58,10 @@ extension Upstream {
     report(link, .ready)
     if !facts.areStaleConnectionsKilled {
       retries.giveUpUnknown(link)
-      for client in routedClients where client.group == link.prepared { abandonRetry(of: client) }
+      for client in routedClients
+      where [client.group, client.group.forWrites].contains(link.prepared) {
+        abandonRetry(of: client)
+      }
     }
     link.staleConnections.removeAll()
     switch link.purpose {

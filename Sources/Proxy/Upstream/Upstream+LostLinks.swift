@@ -47,6 +47,7 @@ extension Upstream {
     }
     retries.endUnconfirmed(link)
     scriptLoads.connectionLost(link.id)
+    held.connectionLost(link.id)
     let wasUsed = link.state == .ready
     if let event, !wasUsed { noteFailedAttempt(link, event) }
     if wasUsed || link.state == .handshake { rememberStaleConnection(link) }
@@ -60,7 +61,6 @@ extension Upstream {
       if pool.has(link) { connect(link) }
     case .barrier:
       link.queue.removeAll()
-      held.barrierLost()
       connect(link)
     case .spare:
       pool.removeSpare(link)

@@ -46,6 +46,8 @@ final class Upstream: WorkerComponent {
   /// False for a cluster shard without slots, which no request has to wait for.
   var ownsKeys = true
   var pool: LinkPool
+  /// See ``noteStaleLinks()``.
+  var awaitsKill = false
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
   var waiters = WaitLists()
   var held: HeldReplies
@@ -225,7 +227,11 @@ final class Upstream: WorkerComponent {
 
   /// Does the work that is needed only once per batch of replies. Inlining it into the worker makes
   /// the compiler copy `held`.
-  @inline(never) func batchDelivered(on link: Link) {
+  @inline(never) func batchDelivered(on link: Link, byteCount: Int) {
+    if link.isForWrites {
+      held.received(byteCount, on: link.id)
+      if link.queue.unsentBytes > 0, held.barrier.link != link.id { context.outbox.queue(link) }
+    }
     if !link.isReady { retries.retrySuspects(link) }
     if link.deferred.hasDueCommand { retries.resendAfterBatch(link) }
     if !held.isEmpty { askReplicas() }

@@ -84,8 +84,7 @@ extension Worker {
     } else if !context.budget.largeReads.isEmpty {
       return nil
     }
-    guard let link = upstream.sharedLink(of: client), link.isReady,
-      upstream.view.isServing
+    guard let link = upstream.sharedLink(of: client, isWrite: isWrite), upstream.isOpen(link)
     else { return nil }
     return link
   }

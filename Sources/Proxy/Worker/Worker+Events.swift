@@ -181,8 +181,9 @@ extension Worker {
     var taken = context.outbox.takeLinks()
     for slot in taken {
       guard let link = links[slot: slot] else { continue }
+      let mayFlush = !link.isForWrites || link.upstream.prepareFlush(of: link)
       link.isOutputQueued = false
-      guard link.isWritable else { continue }
+      guard link.isWritable, mayFlush else { continue }
       switch link.phase {
       case .handshake(let handshake):
         handshake.unsent.removeFirst(handshake.unsent.withUnsafeBytes { write(link.id, $0) })
@@ -190,7 +191,8 @@ extension Worker {
       case .ready:
         guard link.queue.unsentBytes > 0 else { continue }
         link.queue.takeUnsent { write(link.id, $0) }
-        if link.queue.unsentBytes > 0 { link.isWritable = false }
+        link.wasFlushed = link.queue.unsentBytes == 0
+        if !link.wasFlushed { link.isWritable = false }
       case .idle, .connecting: continue
       }
     }
@@ -214,7 +216,7 @@ extension Worker {
       limitReply(link)
       context.budget.upstreamChanged(link)
     }
-    upstream.batchDelivered(on: link)
+    upstream.batchDelivered(on: link, byteCount: bytes.count)
     if locks.exits.mustLook(at: now) { locks.settleExits() }
     runResumeQueue()
   }

@@ -180,17 +180,17 @@ extension Worker {
     case .setup: return upstream.dedicatedLinks.receiveSetupReply(client, link, reply)
     case .kill:
       if reply.first == UInt8(ascii: "-") { upstream.abandonRetry(of: client) }
-      upstream.acknowledge(client, due, reply, write: write)
+      upstream.acknowledge(client, due, reply, write: write, on: link)
     case .client, .sessionCall, .driverLock, .driverRelease, .scriptLoad, .configSet, .tracking,
       .interrupt:
-      upstream.acknowledge(client, due, reply, write: write)
+      upstream.acknowledge(client, due, reply, write: write, on: link)
     case .keysScan: upstream.keysScanner.continueKeys(client, link, reply)
     case .transactionBegin:
       if reply.first == UInt8(ascii: "-") { client.pinned.notBegun() }
       upstream.complete(client, due, reply)
     case .transactionEnd:
       client.pinned.ended()
-      upstream.acknowledge(client, due, reply, write: write)
+      upstream.acknowledge(client, due, reply, write: write, on: link)
     case .unwatch:
       if reply.first == UInt8(ascii: "+") { client.pinned.unwatched(at: due.position) }
       upstream.complete(client, due, reply)
@@ -209,7 +209,7 @@ extension Worker {
   /// Handles a reply to one of the daemon's own commands, or for a client that has disconnected.
   private func settleOwn(_ link: Link, _ due: DueReply, _ reply: UnsafeRawBufferPointer) {
     switch due.kind {
-    case .barrierMark, .barrier: link.upstream.receiveBarrierReply(due.kind, reply)
+    case .barrierMark, .barrier: link.upstream.receiveBarrierReply(due, reply)
     case .keyspaceEvents: link.upstream.learnKeyspaceEvents(reply)
     case .question: link.upstream.receiveAnswer(due.position, reply)
     case .client, .own, .lead, .sessionCall, .driverLock, .driverRelease, .kill, .keysScan,

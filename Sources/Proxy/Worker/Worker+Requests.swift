@@ -194,7 +194,9 @@ extension Worker {
     // This follows the access check, so that a refused script cannot be run by its digest.
     if index == reader.eval || index == reader.evalReadOnly, let text = arguments.argument(1) {
       context.scripts.ran(text)
-    } else if let result = upstream.scriptLoader.prepare(client, arguments) {
+    } else if let result = upstream.scriptLoader.prepare(
+      client, arguments, isWrite: table.facts(index).isWrite)
+    {
       return result
     }
     let result = dispatchByState(client, index, arguments, frame)
@@ -301,7 +303,8 @@ extension Worker {
   ) -> Disposition {
     guard context.hasRoom(client, frame.count) else { return .wait(.inFlight) }
     guard context.admits(client, frame.count) else { return context.refuseOverload(client) }
-    guard let link = upstream.sharedLink(of: client), link.isReady, upstream.view.isServing else {
+    let isWrite = context.meter.currentClass == .write
+    guard let link = upstream.sharedLink(of: client, isWrite: isWrite), upstream.isOpen(link) else {
       return upstream.awaitMaster(client)
     }
     if client.sessionLink != nil, !sessions.leaveSessionLink(client, for: link) {

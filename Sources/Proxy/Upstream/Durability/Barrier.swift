@@ -2,7 +2,7 @@
 import Failover
 import RESP
 
-/// Measures replication progress on its own connection, once for all writers of an upstream.
+/// Measures replication progress in rounds, each of which covers all writers of an upstream.
 ///
 /// `WAIT` succeeds immediately on a connection that has written nothing. A `PUBLISH` advances the
 /// offset that `WAIT` waits for (Redis 7.0 `pubsub.c`, `publishCommand` forces its propagation).
@@ -21,15 +21,24 @@ struct Barrier {
 
   /// The timeout of each `WAIT`.
   static let sliceMilliseconds = 50
+  private static let receivedBytesMax = 1 << 20
+  private static let info = [UInt8].command(["INFO", "replication"])
   static let channel = "holdfast:barrier"
 
   /// In a cluster, keys in slots that the master owns. If one fails, the next round uses another.
-  var keys: [String]?
-  private var failureCount = 0
+  var keys: [String]? { didSet { mark = makeMark() } }
+  private var failureCount = 0 { didSet { mark = makeMark() } }
+  /// The command that advances the replication offset.
+  private var mark = [UInt8].command(["PUBLISH", channel, ""])
 
-  /// The current round covers the held replies below this number.
-  private(set) var coveredBelow: UInt64 = 0
-  private(set) var isUnderWay = false
+  /// The number of the current or last round.
+  private(set) var round: UInt64 = 0
+  /// The connection of the current round; nil between rounds.
+  private(set) var link: LinkID?
+  /// What that connection has received during the round.
+  private var receivedBytes = 0
+  /// Whether the last round ended without a timeout, so that writes can queue behind the next one.
+  private(set) var isPrompt = false
   /// The replica count and start time of the last round.
   private(set) var asked: (count: Int, milliseconds: Int64) = (0, 0)
   /// What the last successful `WAIT` returned.
@@ -48,17 +57,23 @@ struct Barrier {
   /// The earliest start of the next round after a failed one.
   private var notBeforeMilliseconds: Int64 = 0
 
-  func mayAsk(at now: Int64) -> Bool { !isUnderWay && now >= notBeforeMilliseconds }
+  func mayAsk(at now: Int64) -> Bool { link == nil && now >= notBeforeMilliseconds }
+
+  /// The first round that covers a write whose reply has just arrived. Redis keeps no order between
+  /// connections, so the current round covers only the writes ahead of it on its own.
+  func firstRound(coveringReplyOn link: LinkID?) -> UInt64 {
+    link != nil && link == self.link ? round : round + 1
+  }
 
   /// Returns the commands to send. The reply to the last one goes to ``answered(_:at:)``, the
   /// others to ``marked(_:)``.
   ///
   /// - Parameter identifiesReplicas: Whether to find out which replicas have acknowledged, too.
   mutating func ask(
-    for count: Int, identifiesReplicas: Bool, coveredBelow: UInt64, at now: Int64
+    for count: Int, identifiesReplicas: Bool, on link: LinkID, at now: Int64
   ) -> [[UInt8]] {
-    isUnderWay = true
-    self.coveredBelow = coveredBelow
+    (self.link, receivedBytes) = (link, 0)
+    round += 1
     asked = (count, now)
     (isVoid, answer, offset) = (false, nil, nil)
     // `WAIT` cannot be interrupted, so ask only for the connected replicas. The delay then comes
@@ -71,21 +86,18 @@ struct Barrier {
       ? [.publish, .wait]
       : wasUnanimous ? [.publish, .wait, .progress] : [.publish, .offset, .wait, .progress]
     return steps.map { step in
-      var bytes: [UInt8] = []
       switch step {
-      case .offset, .progress: bytes.writeCommand(["INFO", "replication"])
-      case .publish: bytes.writeCommand(mark)
-      case .wait: bytes.writeCommand(["WAIT", "\(count)", "\(Self.sliceMilliseconds)"])
+      case .offset, .progress: Self.info
+      case .publish: mark
+      case .wait: .command(["WAIT", String(count), String(Self.sliceMilliseconds)])
       }
-      return bytes
     }
   }
 
-  /// The command that advances the replication offset.
-  private var mark: [String] {
-    guard let keys else { return ["PUBLISH", Self.channel, ""] }
+  private func makeMark() -> [UInt8] {
+    guard let keys else { return mark }
     let key = keys.isEmpty ? Self.channel : keys[failureCount % keys.count]
-    return ["EVAL", Self.script, "1", key]
+    return .command(["EVAL", Self.script, "1", key])
   }
 
   /// At `maxmemory`, Redis allows a `SET` only in a script and after another write.
@@ -115,7 +127,8 @@ struct Barrier {
   /// Handles the last reply. Returns nil if the replies prove nothing.
   mutating func answered(_ reply: UnsafeRawBufferPointer, at now: Int64) -> Answer? {
     marked(reply)
-    isUnderWay = false
+    link = nil
+    isPrompt = !isVoid && answer?.hasTimedOut == false
     guard !isVoid, let answer else {
       // Not allowed, or the node's role has changed.
       failureCount += 1
@@ -138,6 +151,15 @@ struct Barrier {
     if completeMilliseconds != nil { notBeforeMilliseconds = 0 }
   }
 
-  /// The connection was lost, so the round is repeated on the next one.
-  mutating func lost() { isUnderWay = false }
+  /// Abandons a round that waits behind large replies, which would all be held until it ends.
+  mutating func received(_ byteCount: Int, on link: LinkID) {
+    guard link == self.link else { return }
+    receivedBytes += byteCount
+    if receivedBytes > Self.receivedBytesMax { abandon(on: link) }
+  }
+
+  /// If the current round is on this connection, it is repeated on another.
+  mutating func abandon(on link: LinkID) {
+    if link == self.link { (self.link, isPrompt) = (nil, false) }
+  }
 }

@@ -11,8 +11,7 @@ struct HeldReplies {
   }
 
   private(set) var items: Deque<HeldReply> = []
-  private var count: UInt64 = 0
-  private var barrier = Barrier()
+  private(set) var barrier = Barrier()
   private(set) var conditions = WriteConditions()
   private var lag = ReplicaLag()
   private(set) var gate = ReplicaGate() { didSet { conditions.lacksReplicas = gate.isClosed } }
@@ -67,12 +66,7 @@ struct HeldReplies {
   /// Holds the replies to writes until a fresh view arrives.
   mutating func markViewStale() { conditions.isViewStale = true }
 
-  mutating func append(_ reply: HeldReply) {
-    var item = reply
-    item.number = count
-    count += 1
-    items.append(item)
-  }
+  mutating func append(_ reply: HeldReply) { items.append(reply) }
 
   /// The new master has all of its predecessor's writes, so its replicas can confirm them.
   mutating func carryWritesOver(to generation: UInt64, at now: Int64) {
@@ -139,17 +133,21 @@ struct HeldReplies {
 
   /// Returns the replica count for the next round, or nil if none should start now.
   ///
-  /// A round covers only answered writes, because Redis keeps no order between connections. A
-  /// provisional master's replicas prove nothing: they lose its writes too if it is abandoned.
-  func wantedReplicas(_ view: MasterView, at now: Int64) -> Int? {
+  /// A provisional master's replicas prove nothing: they lose its writes too if it is abandoned.
+  ///
+  /// - Parameter upcoming: A write that is sent ahead of the round, on the same connection.
+  func wantedReplicas(_ view: MasterView, upcoming: ReplyFacts? = nil, at now: Int64) -> Int? {
     guard barrier.mayAsk(at: now) else { return nil }
     let isAwaited = writeLeaseAwaitedSince(at: Instant(now)) != nil
     let ofWriteLease = writeLease?.wantedReplicas(isAwaited: isAwaited, view, at: Instant(now))
-    guard !items.isEmpty || isProbeDue(at: now) || ofWriteLease != nil, !view.isProvisional else {
+    guard !items.isEmpty || upcoming != nil || isProbeDue(at: now) || ofWriteLease != nil,
+      !view.isProvisional
+    else {
       return nil
     }
     let generation = view.generation
-    var (ofWrites, ofConfirmations): (Int?, Int?)
+    var ofWrites = upcoming.flatMap(conditions.wantedReplicas)
+    var ofConfirmations: Int?
     for item in items where item.facts.generation == generation {
       guard let count = conditions.wantedReplicas(for: item.facts) else { continue }
       if item.facts.purpose == .confirmation {
@@ -166,13 +164,16 @@ struct HeldReplies {
 
   private func isProbeDue(at now: Int64) -> Bool { inSyncClients > 0 && gate.isProbeDue(at: now) }
 
-  mutating func ask(for count: Int, _ view: MasterView, at now: Int64) -> [[UInt8]] {
+  mutating func ask(
+    for count: Int, upcoming: ReplyFacts?, on link: LinkID, _ view: MasterView, at now: Int64
+  ) -> [[UInt8]] {
     isProbing = inSyncClients > 0 && gate.isClosed
     let identifiesReplicas =
-      isProbing || writeLease?.needsIdentities(view, at: Instant(now)) == true
+      isProbing || upcoming?.needsIdentities(replication) == true
+      || writeLease?.needsIdentities(view, at: Instant(now)) == true
       || items.contains { $0.facts.needsIdentities(replication) }
     return barrier.ask(
-      for: count, identifiesReplicas: identifiesReplicas, coveredBelow: self.count, at: now)
+      for: count, identifiesReplicas: identifiesReplicas, on: link, at: now)
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) { barrier.marked(reply) }
@@ -200,7 +201,7 @@ struct HeldReplies {
     var lacksReplica = false
     // After a full synchronization, a replica takes a second or two to begin acknowledging.
     let isAnyJoining = answer?.progress?.replicas.contains { $0.offset == 0 } ?? false
-    for index in items.indices where items[index].number < barrier.coveredBelow {
+    for index in items.indices where items[index].firstRound <= barrier.round {
       var reply = items[index].facts
       reply.progress.reachedCount = max(reply.progress.reachedCount, answer?.count ?? -1)
       if let found = answer?.progress, reply.needsIdentities(replication) {
@@ -277,7 +278,10 @@ struct HeldReplies {
     barrier.keys = slots.map { "\(Barrier.channel):{\($0.tag)}" }
   }
 
-  mutating func barrierLost() { barrier.lost() }
+  mutating func received(_ byteCount: Int, on link: LinkID) {
+    barrier.received(byteCount, on: link)
+  }
+  mutating func connectionLost(_ link: LinkID) { barrier.abandon(on: link) }
 
   mutating func setDurability(_ client: Client, _ durability: WritePolicy) {
     replicatedClients +=

@@ -10,8 +10,8 @@ struct HeldReply {
   var reply: [UInt8] = []
   /// Whether the delay counts as a wait, as opposed to a brief check within this process.
   var isWait = true
-  /// The reply's number among all that were held: a barrier covers those with lower numbers.
-  var number: UInt64 = 0
+  /// The first round of the ``Barrier`` that covers it.
+  var firstRound: UInt64
   /// Which replicas had the write at the last round.
   var coverage = ReplicaCoverage()
 }

@@ -35,6 +35,8 @@ enum WritePolicy: Equatable {
     }
   }
 
+  var replicas: Replicas? { if case .replicated(let replicas, _) = self { replicas } else { nil } }
+
   var isInSync: Bool { if case .replicated(.inSync, _) = self { true } else { false } }
 
   /// The syntax of `HOLDFAST.DURABILITY`.

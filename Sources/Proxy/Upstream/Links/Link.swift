@@ -81,7 +81,14 @@ final class Link {
   /// Whether it is dedicated to one command that kills a script.
   var isInterrupting = false
 
-  var staleConnections = StaleConnections()
+  var staleConnections = StaleConnections() { didSet { if isShared { upstream.noteStaleLinks() } } }
+
+  /// See ``LinkGroupKey/isForWrites``.
+  let isForWrites: Bool
+  /// On a write link, the replicas that the unsent writes will need.
+  var upcomingReplicas: WritePolicy.Replicas?
+  /// Whether the last flush left no bytes unsent.
+  var wasFlushed = true
 
   /// The client whose command was sent last, and when a command last followed another client's.
   var lastClient = ClientID.nobody
@@ -96,6 +103,7 @@ final class Link {
     self.slot = slot
     self.assignment = assignment
     self.upstream = upstream
+    isForWrites = if case .shared(let key) = assignment.purpose { key.isForWrites } else { false }
     scanner = ReplyScanner(limits: upstream.configuration.replyLimits)
   }
 
@@ -115,8 +123,10 @@ final class Link {
 
   /// Whether a new command would wait noticeably: behind many commands, a large one, or a large
   /// reply.
-  var isBusy: Bool {
-    queue.replyCount >= 64 || queue.hasLargeCommand || input.count >= 64 << 10 || isDiscarding
+  var isBusy: Bool { queue.replyCount >= 64 || carriesLargeData }
+
+  var carriesLargeData: Bool {
+    queue.hasLargeCommand || input.count >= 64 << 10 || isDiscarding
   }
 
   var isShared: Bool {

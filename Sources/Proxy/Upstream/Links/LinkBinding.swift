@@ -8,14 +8,35 @@ struct LinkBinding {
 
 extension Upstream {
   /// The link for a client's commands. It never changes while replies to the client are due.
-  func sharedLink(of client: Client) -> Link? {
-    if let link = client.link {
-      guard client.order.isSettled, link.isBusy, client.sessionLink == nil, client.lane == nil,
-        let other = pool.lessBusy(than: link, in: client.group)
-      else { return link }
-      client.linkBinding.link = other
-      return other
+  ///
+  /// - Parameter isWrite: Whether the next command writes, so that it may use a write link.
+  @inline(__always) func sharedLink(of client: Client, isWrite: Bool = false) -> Link? {
+    guard let link = client.link ?? bindToGroup(client) else { return nil }
+    let replicas = isWrite ? client.durability.replicas : nil
+    guard replicas != nil || link.isForWrites || client.order.isSettled && link.isBusy else {
+      return link
     }
+    return chooseLink(for: client, on: link, writingTo: replicas)
+  }
+
+  @inline(never)
+  private func chooseLink(
+    for client: Client, on link: Link, writingTo replicas: WritePolicy.Replicas?
+  ) -> Link? {
+    if client.order.isSettled, !mayStillExecute(client) {
+      if replicas != nil, let writeLink = writeLink(for: client.group) {
+        client.linkBinding.link = writeLink
+      } else if link.isForWrites {
+        return bindToGroup(client)
+      } else if link.isBusy, client.sessionLink == nil, client.lane == nil {
+        client.linkBinding.link = pool.lessBusy(than: link, in: client.group) ?? link
+      }
+    }
+    if let replicas { client.link?.upcomingReplicas = replicas }
+    return client.link
+  }
+
+  @inline(never) private func bindToGroup(_ client: Client) -> Link? {
     let key = client.group
     if pool.group(key) == nil, view.isServing, pool.databases.mayAsk(key, now: now) {
       addGroup(key)

@@ -21,4 +21,8 @@ struct LinkGroupKey: Hashable {
   let version: RESPVersion
   /// Whether the group carries only session calls that may exceed Redis' request limits.
   var isForLargeCalls = false
+  /// Whether the group is a write link, which carries replicated writes with their ``Barrier``.
+  var isForWrites = false
+
+  var forWrites: Self { Self(database: database, version: version, isForWrites: true) }
 }

@@ -18,6 +18,8 @@ struct LinkPool {
   private(set) var spares: [Link] = []
   /// The link that measures replication progress, created on first use.
   private(set) var barrier: Link?
+  /// The write link that a client moved to last.
+  var writeLink: Link?
   var databases = Databases()
   /// Why the last new connection to the master was not ready; nil once one is.
   var refusal: String?
@@ -70,7 +72,7 @@ struct LinkPool {
 
   // MARK: Shared
 
-  var groupCount: Int { groups.count }
+  var groupCount: Int { groups.keys.count { !$0.isForWrites } }
 
   func group(_ key: LinkGroupKey) -> [Link]? { groups[key] }
 
@@ -81,6 +83,7 @@ struct LinkPool {
   mutating func removeGroup(_ key: LinkGroupKey) -> [Link] {
     let links = groups.removeValue(forKey: key) ?? []
     for link in links { table.remove(link) }
+    if links.first === writeLink { writeLink = nil }
     return links
   }
 

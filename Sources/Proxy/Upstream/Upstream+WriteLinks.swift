@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+// A write link carries replicated writes, and a round of the `Barrier` behind them in the same
+// flush. That saves an exchange with the master, and wakes each replica once instead of twice.
+// `WAIT` blocks its connection, so reads use other links, as do all writes while a replica is slow.
+extension Upstream {
+  /// Returns the write link if it can be used now. It is opened on first use.
+  func writeLink(for group: LinkGroupKey) -> Link? {
+    let key = group.forWrites
+    if pool.writeLink?.prepared != key, held.barrier.isPrompt {
+      if pool.group(key) == nil, view.isServing, pool.databases.mayAsk(key, now: now) {
+        pool.addGroup(key, count: 1, for: self)
+        makeLinks()
+      }
+      pool.writeLink = pool.group(key)?.first
+    }
+    return pool.writeLink.flatMap { mayCarryRound($0) ? $0 : nil }
+  }
+
+  func mayCarryRound(_ link: Link) -> Bool {
+    held.barrier.isPrompt && link.isReady && link.isWritable && !link.carriesLargeData
+  }
+
+  /// Adds a round to a write link's unsent commands. Returns false if they must stay unsent until
+  /// the current round ends, because Redis would not read them before.
+  @inline(never) func prepareFlush(of link: Link) -> Bool {
+    if held.barrier.link == link.id { return !link.wasFlushed }
+    let upcoming = link.upcomingReplicas.take().map {
+      replyFacts(.write, .replicated($0, timeoutMilliseconds: 0))
+    }
+    if mayCarryRound(link), let count = held.wantedReplicas(view, upcoming: upcoming, at: now) {
+      startRound(for: count, upcoming: upcoming, on: link)
+    }
+    return true
+  }
+
+  /// A cluster's client has several lanes. With write links they no longer share one link, so all
+  /// links must wait until a stale connection has been killed.
+  func noteStaleLinks() {
+    awaitsKill =
+      configuration.cluster != nil && pool.all.contains(where: \.isForWrites)
+      && pool.all.contains { $0.isShared && !$0.staleConnections.isEmpty }
+  }
+
+  /// Whether a client's new command may be queued on this shared link.
+  @inline(__always) func isOpen(_ link: Link) -> Bool {
+    link.isReady && !awaitsKill && view.isServing
+  }
+}
