@@ -5,6 +5,9 @@ struct Budget {
   /// One client's part of the totals.
   struct Usage {
     fileprivate(set) var inFlightBytes = 0
+    /// The size of its held replies, and the position of the last one.
+    fileprivate(set) var heldBytes = 0
+    fileprivate(set) var lastHeldPosition: UInt64?
     fileprivate var laneCommands = 0
     fileprivate var countedInputBytes = 0
     fileprivate var countedOutputBytes = 0
@@ -28,6 +31,8 @@ struct Budget {
   private(set) var inputBytes = 0
   /// Reply bytes that the kernel has not accepted.
   private(set) var outputBytes = 0
+  /// How many of those are held, because their writes are not confirmed.
+  private(set) var heldBytes = 0
   private(set) var upstreamBytes = 0
 
   /// Bytes of locally generated replies, as a measure of the work done in an iteration.
@@ -81,6 +86,22 @@ struct Budget {
     client.usage.laneCommands -= count
   }
 
+  mutating func charge(_ client: Client, for item: HeldReply) {
+    charge(client, item.command.count)
+    heldBytes += item.reply.count
+    client.usage.heldBytes += item.reply.count
+    client.usage.lastHeldPosition = max(client.usage.lastHeldPosition ?? 0, item.due.position)
+    outputChanged(client)
+  }
+
+  mutating func refund(_ client: Client?, for item: HeldReply) {
+    refund(client, item.command.count)
+    guard let client else { return }
+    heldBytes -= item.reply.count
+    client.usage.heldBytes -= item.reply.count
+    outputChanged(client)
+  }
+
   /// Counts what a session command or a cluster's router keeps. Negative counts release it.
   mutating func keep(_ client: Client, _ byteCount: Int, requests: Int = 0) {
     routedRequests += requests
@@ -101,6 +122,7 @@ struct Budget {
   }
 
   mutating func gone(_ client: Client) {
+    heldBytes -= client.usage.heldBytes
     laneCommands -= client.usage.laneCommands
     client.usage.laneCommands = 0
     inputBytes -= client.usage.countedInputBytes

@@ -217,7 +217,10 @@ public final class Client {
   var heldInputBytes: Int { inputCount == 0 ? 0 : inputCount + scanner.argumentBytes }
 
   /// Reply bytes that it has not read, as far as is known.
-  var unreadBytes: Int { output.count + order.heldBytes + unsentBytes }
+  var unreadBytes: Int { output.count + withheldBytes + unsentBytes }
+
+  /// Reply bytes that wait for a confirmation, or for an earlier reply.
+  var withheldBytes: Int { usage.heldBytes + order.heldBytes }
 
   /// The database and protocol version that its commands need.
   var group: LinkGroupKey { LinkGroupKey(database: database, version: version) }

@@ -98,7 +98,7 @@ final class SessionRunner: WorkerComponent {
     guard let link = chosen, upstream.isOpen(link), client.deferred.count == 0,
       upstream.maySend(upstream.effect(ofNext: call, in: run), of: client)
     else {
-      upstream.probeReplicas(for: client)
+      upstream.expectResumption(of: client)
       // This keeps the client's later commands from overtaking the call.
       if client.sessionLink == nil { client.sessionLink = link }
       _ = context.deadline(of: client, position)

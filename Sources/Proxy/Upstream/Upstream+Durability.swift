@@ -72,8 +72,9 @@ extension Upstream {
     let isWait =
       isFenced
       || stall.isCertain ?? !(held.conditions.master == .unverified || facts.needsWriteLease)
-    context.budget.charge(client, write.count)
-    held.append(
+    limitHeld(for: client)
+    hold(
+      client,
       HeldReply(
         due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait,
         firstRound: held.barrier.firstRound(coveringReplyOn: link.id)))
@@ -89,10 +90,27 @@ extension Upstream {
     let facts = ReplyFacts(
       purpose: purpose, generation: view.generation, arrived: Instant(now), replicas: replicas,
       timeout: timeout)
-    context.budget.charge(client, 0)
-    held.append(
+    hold(
+      client,
       HeldReply(due: due, facts: facts, firstRound: held.barrier.firstRound(coveringReplyOn: nil)))
     askReplicas()
+  }
+
+  private func hold(_ client: Client, _ item: HeldReply) {
+    context.budget.charge(client, for: item)
+    held.memory.add(item.reply.count)
+    held.append(item)
+  }
+
+  /// Backpressure cannot stop replies that are already on their way. Before they reach an output
+  /// limit, which would close a connection and lose their data, the largest holder's waits end.
+  private func limitHeld(for client: Client) {
+    var largest = client.usage.heldBytes > configuration.outputBytesPerClientMax / 2 ? client : nil
+    if context.budget.heldBytes > configuration.outputBytesMax / 4 * 3 {
+      largest = clients.all.max { $0.usage.heldBytes < $1.usage.heldBytes }
+    }
+    guard let largest else { return }
+    largest.upstream.endHeld { $0.due.client == largest.id }
   }
 
   /// Returns nil if the command's reply acknowledges no write.
@@ -193,7 +211,8 @@ extension Upstream {
 
   private func finish(_ item: HeldReply, _ verdict: ReplyVerdict, isRepeatable: Bool = false) {
     let (client, due) = (clients[item.due.client], item.due)
-    context.budget.refund(client, item.command.count)
+    context.budget.refund(client, for: item)
+    held.memory.remove(item.reply.count)
     guard let client else { return }
     switch (item.facts.purpose, verdict) {
     case (_, .hold): assertionFailure("every hold has an end")

@@ -63,8 +63,19 @@ extension Upstream {
     askReplicas()
   }
 
-  func probeReplicas(for client: Client) {
-    if sendVerdict(.comparison, of: client) == .wait(.replicas) { probeReplicas() }
+  /// Makes sure that the end of a pause of this client's writes is noticed.
+  func expectResumption(of client: Client) {
+    switch sendVerdict(.comparison, of: client) {
+    case .wait(.replicas): probeReplicas()
+    case .wait(.memory): awaitsMemory = true
+    case .wait(.fence), .wait(.confirmation), .send: break
+    }
+  }
+
+  func resumeIfMemoryIsFree() {
+    guard awaitsMemory, !held.conditions.isMemoryFull else { return }
+    awaitsMemory = false
+    resumeRequests()
   }
 
   /// Makes a write, and all later commands of its client, wait until writes are no longer paused.
@@ -73,7 +84,7 @@ extension Upstream {
     guard !client.isFailingFast else {
       return context.rejectNoMaster(client, pauseReason(of: client) ?? waitReason)
     }
-    probeReplicas(for: client)
+    expectResumption(of: client)
     return .wait(.fence)
   }
 
@@ -85,6 +96,7 @@ extension Upstream {
     let reason =
       switch cause {
       case .fence, .confirmation: view.fence?.reason ?? waitReason
+      case .memory: "too many replies wait for a replica (limits.outputBytesTotal)"
       case .replicas: ErrorReply.replicaShortage(held.gate.coverage, minReplicas: held.minReplicas)
       }
     return "writes have been paused for \(configuration.waitMilliseconds) ms: \(reason)"
@@ -173,6 +185,7 @@ extension Upstream {
       let mustWait = client.block == .fence && !maySend(.write, of: client)
       let group = client.awaitedGroup ?? client.group
       guard !mustWait, isReady || pool.databases.refusal(of: group) != nil else {
+        if held.conditions.isMemoryFull { awaitsMemory = true }
         context.waiting.keep(client, .master)
         continue
       }

@@ -48,6 +48,8 @@ final class Upstream: WorkerComponent {
   var pool: LinkPool
   /// See ``noteStaleLinks()``.
   var awaitsKill = false
+  /// Whether a write waits for ``HeldMemory``.
+  var awaitsMemory = false
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
   var waiters = WaitLists()
   var held: HeldReplies
@@ -201,6 +203,7 @@ final class Upstream: WorkerComponent {
   /// Called before a client's write is sent.
   func noteWrite(_ client: Client) {
     client.writeGeneration = view.generation
+    if client.durability.isReplicated { held.memory.writeSent() }
     if stall.noteWrite(at: now) { requestFreshView() }
     if held.conditions.writeLease.isRenewalDue(at: Instant(now)) { renewWriteLease(for: client) }
   }
@@ -234,6 +237,7 @@ final class Upstream: WorkerComponent {
     }
     if !link.isReady { retries.retrySuspects(link) }
     if link.deferred.hasDueCommand { retries.resendAfterBatch(link) }
+    resumeIfMemoryIsFree()
     if !held.isEmpty { askReplicas() }
   }
 
@@ -241,6 +245,8 @@ final class Upstream: WorkerComponent {
   func tickReplies() {
     reportStatistics()
     expireHeld()
+    held.memory.tick()
+    resumeIfMemoryIsFree()
     askReplicas()
   }
 
@@ -261,7 +267,7 @@ final class Upstream: WorkerComponent {
 
   var needsFrequentTicks: Bool {
     waiters.hasOthersThanForMaster || !held.isEmpty || !answers.askers.isEmpty
-      || held.gate.isWanted(at: now)
+      || held.gate.isWanted(at: now) || awaitsMemory
       || view.isServing && pool.all.contains { $0.state != .ready || !$0.deferred.isEmpty }
   }
 

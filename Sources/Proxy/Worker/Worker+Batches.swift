@@ -77,7 +77,9 @@ extension Worker {
   @inline(__always) func openLink(of client: Client, isWrite: Bool) -> Link? {
     let upstream = route(client)
     if isWrite {
-      guard upstream.maySend(.write, of: client), configuration.driverLocks == nil,
+      guard upstream.maySend(.write, of: client),
+        !(client.durability.isReplicated && upstream.held.memory.expectsLargeReplies),
+        configuration.driverLocks == nil,
         configuration.rewrites == nil
       else { return nil }
       upstream.noteWrite(client)

@@ -150,7 +150,10 @@ extension Worker {
       admission.applyRule(client, groups: needsGroups ? context.host.groupsOf(client.id) : [])
       if !client.admission.isRestricted { client.scanner.setLimits(configuration.requestLimits) }
     }
-    for upstream in router.upstreams { upstream.held.minReplicas = configuration.minReplicas }
+    for upstream in router.upstreams {
+      upstream.held.minReplicas = configuration.minReplicas
+      upstream.held.memory.bytesMax = HeldMemory(configuration).bytesMax
+    }
     guard WritePolicy(configuration) != former else { return }
     for client in clients.all where !client.hasOwnDurability {
       route(client).setDurability(client, WritePolicy(configuration))

@@ -146,6 +146,7 @@ extension WorkerContext {
   /// (``Client/Block/inFlight``).
   func hasRoom(_ client: Client, _ byteCount: Int) -> Bool {
     let (requests, bytes) = (client.order.outstanding, client.usage.inFlightBytes + byteCount)
+    if requests > 0, withholdsTooMuch(client) { return false }
     // The common case needs no access to the link.
     if requests < min(Self.sharedRequestsMax, client.admission.requestsMax),
       bytes <= min(Self.sharedBytesMax, client.admission.bytesMax)
@@ -161,7 +162,12 @@ extension WorkerContext {
   private func hasRoomAgain(_ client: Client) -> Bool {
     let room = room(of: client)
     return client.order.outstanding <= room.requests / 2
-      && client.usage.inFlightBytes <= room.bytes / 2
+      && client.usage.inFlightBytes <= room.bytes / 2 && !withholdsTooMuch(client)
+  }
+
+  /// Further replies would only pile up behind those that the client cannot be given yet.
+  private func withholdsTooMuch(_ client: Client) -> Bool {
+    client.withheldBytes > configuration.outputBytesPerClientMax / 16
   }
 
   /// Puts a client's last commands back into its input, in order. They are inserted together,

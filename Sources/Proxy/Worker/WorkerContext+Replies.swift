@@ -74,7 +74,7 @@ extension WorkerContext {
     let isKept =
       !client.order.isSettled
       && client.order.append(
-        message: reply, behind: client.upstream.held.lastPosition(of: client.id))
+        message: reply, behind: client.usage.lastHeldPosition)
     if !isKept {
       outbox.provideBuffer(to: client)
       client.output.append(contentsOf: reply)

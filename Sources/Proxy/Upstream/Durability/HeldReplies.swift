@@ -15,6 +15,7 @@ struct HeldReplies {
   private(set) var conditions = WriteConditions()
   private var lag = ReplicaLag()
   private(set) var gate = ReplicaGate() { didSet { conditions.lacksReplicas = gate.isClosed } }
+  var memory: HeldMemory { didSet { conditions.isMemoryFull = memory.isFull } }
   private let hostLoss: HostLossTiming?
   /// Nil without host loss detection.
   private var writeLease: WriteLease? {
@@ -31,15 +32,13 @@ struct HeldReplies {
   private(set) var provisional = ProvisionalWrites()
 
   init(_ configuration: ProxyConfiguration) {
+    memory = HeldMemory(configuration)
     hostLoss = configuration.hostLoss
     writeLease = hostLoss.map { WriteLease($0) }
     minReplicas = configuration.minReplicas
   }
 
   var isEmpty: Bool { items.isEmpty }
-  func lastPosition(of client: ClientID) -> UInt64? {
-    items.lazy.filter { $0.due.client == client }.map(\.due.position).max()
-  }
   var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty || hostLoss != nil }
   private var replication: ReplicationFacts { conditions.replication }
 

@@ -8,6 +8,8 @@ enum SendVerdict: Equatable {
     case fence
     /// Too few replicas are in sync to confirm a write.
     case replicas
+    /// The replies that wait for replicas have used up their memory.
+    case memory
     /// A majority of the sentinels has yet to confirm the master.
     case confirmation
   }
@@ -19,11 +21,14 @@ enum SendVerdict: Equatable {
 extension WriteConditions {
   /// The one answer to "may this write be sent?".
   @inline(__always) func sendVerdict(_ effect: Effect, _ policy: WritePolicy) -> SendVerdict {
-    let ofReplicas: SendVerdict = lacksReplicas && policy.isInSync ? .wait(.replicas) : .send
+    let ofMemory: SendVerdict = isMemoryFull && policy.isReplicated ? .wait(.memory) : .send
+    let ofReplicas: SendVerdict = lacksReplicas && policy.isInSync ? .wait(.replicas) : ofMemory
     switch effect {
     case .read: return .send
     case .comparison: return ofReplicas
-    case .background, .touch, .continuation: return isFenced ? .wait(.fence) : .send
+    // Without replicas, its reply is not held.
+    case .touch: return isFenced ? .wait(.fence) : ofReplicas == .wait(.replicas) ? .send : ofMemory
+    case .background, .continuation: return isFenced ? .wait(.fence) : .send
     case .lock where master != .confirmed: return .wait(.confirmation)
     case .write, .blockingPop, .lock: return isFenced ? .wait(.fence) : ofReplicas
     }

@@ -37,6 +37,8 @@ struct WriteConditions {
   var isViewStale = false
   /// Whether the ``ReplicaGate`` is closed.
   var lacksReplicas = false
+  /// See ``HeldMemory``.
+  var isMemoryFull = false
   /// Whether the master may be on the minority side of a partition.
   var mayBeCutOff = false
   var writeLease = WriteLease.Term.unlimited
