@@ -173,7 +173,10 @@ struct ClusterCommands: WorkerComponent {
   /// `WAIT` asks every shard that the client has written to, and returns the lowest count.
   private func forwardWait(_ client: Client, _ arguments: RequestArguments) -> Disposition {
     guard client.order.isSettled else { return .wait(.settle) }
-    let written = cluster.writtenLanes(of: client, client.joinCluster()).filter(\.upstream.ownsKeys)
+    // A shard that has given away its last slot no longer has the client's keys.
+    let written = cluster.writtenLanes(of: client, client.joinCluster()).filter {
+      $0.upstream.ownsKeys || $0.upstream.held.barrier.isImporting && $0.upstream.view.isServing
+    }
     let upstreams = written.isEmpty ? [cluster.homeUpstream(of: client)] : written.map(\.upstream)
     let command = Array(arguments.frame)
     let plan = CommandPlan(

@@ -75,6 +75,7 @@ final class ClusterRouter: WorkerComponent {
     for upstream in router.upstreams {
       let owner = map.owner(upstream.id.index)
       upstream.ownsKeys = owner != nil || map.owners.isEmpty && upstream.id == .primary
+      if owner == nil, upstream.held.barrier.isImporting { continue }
       upstream.held.useBarrierKeys(in: owner.map { [$0.lastSlot, $0.firstSlot] } ?? [])
     }
     return true
@@ -146,6 +147,9 @@ final class ClusterRouter: WorkerComponent {
     }
     (part.state, part.wasSent) = (.sent, true)
     let lane = lane(.init(destination: destination, purpose: part.lanePurpose), of: client, state)
+    if !lane.client.upstream.ownsKeys, let slot = part.target.slot {
+      lane.client.upstream.held.useBarrierKeys(in: [slot], isImporting: true)
+    }
     switch part.payload {
     case .command(let bytes), .transaction(let bytes, _):
       lane.expect(part)

@@ -6,7 +6,7 @@ import RESP
 ///
 /// `WAIT` succeeds immediately on a connection that has written nothing. A `PUBLISH` advances the
 /// offset that `WAIT` waits for (Redis 7.0 `pubsub.c`, `publishCommand` forces its propagation).
-/// A cluster does not replicate `PUBLISH`, so there a `SET` with a short TTL advances it.
+/// A cluster does not replicate `PUBLISH`, so there a script sets a key and deletes it again.
 struct Barrier {
   struct Answer {
     /// How many replicas have every write that preceded the round.
@@ -17,7 +17,7 @@ struct Barrier {
     var progress: (offset: UInt64, replicas: [ConnectedReplica])?
   }
 
-  private enum Step { case publish, offset, wait, progress }
+  private enum Step { case asking, publish, offset, wait, progress }
 
   /// The timeout of each `WAIT`.
   static let sliceMilliseconds = 50
@@ -27,6 +27,8 @@ struct Barrier {
 
   /// In a cluster, keys in slots that the master owns. If one fails, the next round uses another.
   var keys: [String]? { didSet { mark = makeMark() } }
+  /// Whether the master owns no slot yet, and ``keys`` are in one that it is importing.
+  var isImporting = false
   private var failureCount = 0 { didSet { mark = makeMark() } }
   /// The command that advances the replication offset.
   private var mark = [UInt8].command(["PUBLISH", channel, ""])
@@ -85,9 +87,11 @@ struct Barrier {
       !identifiesReplicas
       ? [.publish, .wait]
       : wasUnanimous ? [.publish, .wait, .progress] : [.publish, .offset, .wait, .progress]
+    if isImporting { steps = [.asking] + steps }
     return steps.map { step in
       switch step {
       case .offset, .progress: Self.info
+      case .asking: .command(["ASKING"])
       case .publish: mark
       case .wait: .command(["WAIT", String(count), String(Self.sliceMilliseconds)])
       }
@@ -100,9 +104,27 @@ struct Barrier {
     return .command(["EVAL", Self.script, "1", key])
   }
 
-  /// At `maxmemory`, Redis allows a `SET` only in a script and after another write.
+  /// At `maxmemory`, Redis allows a `SET` only in a script and after another write. The TTL
+  /// removes the key if an ACL forbids `DEL`.
   private static let script =
-    "redis.call('PEXPIRE',KEYS[1],10000);return(redis.call('SET',KEYS[1],'','PX',10000))"
+    "redis.call('PEXPIRE',KEYS[1],10000);redis.call('SET',KEYS[1],'','PX',10000);"
+    + "redis.pcall('DEL',KEYS[1]);return(1)"
+
+  /// Whether a pushed message is a round's `PUBLISH`, or a keyspace notification about its key.
+  static func isOwn(message: UnsafeRawBufferPointer) -> Bool {
+    // Nearly all other messages are rejected without parsing.
+    let tail = message.suffix(96)
+    guard
+      tail.indices.contains(where: {
+        tail[$0] == UInt8(ascii: "h") && tail[$0...].starts(with: channel.utf8)
+      }),
+      let parts = RESPValue(reply: message)?.elements?.compactMap(\.text), parts.count >= 3,
+      parts[0].hasSuffix("message")
+    else { return false }
+    let (name, payload) = (parts[parts.count - 2], parts[parts.count - 1])
+    return name == channel || name.hasPrefix("__keyspace@0__:\(channel):")
+      || name.hasPrefix("__keyevent@0__:") && payload.hasPrefix("\(channel):")
+  }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {
     if reply.first == UInt8(ascii: "-") { isVoid = true }
@@ -120,7 +142,7 @@ struct Barrier {
       // Exactly `count` replicas have the round's writes, so the lowest of their offsets has too.
       let lowest = wasUnanimous ? acknowledged.min() : nil
       answer?.progress = (offset ?? lowest ?? progress.offset, progress.replicas)
-    case .publish, nil: break
+    case .asking, .publish, nil: break
     }
   }
 

@@ -87,12 +87,12 @@ struct HeldReplies {
     return taken
   }
 
-  /// Closes the gate if an in-sync write is about to fail, so that later ones are not sent.
+  /// Closes the gate if an in-sync write may be about to fail, so that later ones are not sent.
   mutating func closeGateIfOverdue(at now: Instant) {
     guard !gate.isClosed else { return }
     let isOverdue = items.lazy.map(\.facts).contains { reply in
       guard reply.isInSyncWrite, !reply.progress.isOnPromotable else { return false }
-      let timeout = reply.timeout
+      let timeout = min(reply.timeout, ReplicaGate.shortageMax)
       // After a pause of the master itself, the replicas get a few more rounds.
       let roundsMin = max(1, min(4, Int(timeout.count) / Barrier.sliceMilliseconds))
       return now >= reply.latestEnd
@@ -273,7 +273,8 @@ struct HeldReplies {
   mutating func awaitGate(until time: Int64) { if inSyncClients > 0 { gate.want(until: time) } }
 
   /// Makes the barrier work in a cluster, with keys in these slots of the master.
-  mutating func useBarrierKeys(in slots: [HashSlot]) {
+  mutating func useBarrierKeys(in slots: [HashSlot], isImporting: Bool = false) {
+    barrier.isImporting = isImporting
     barrier.keys = slots.map { "\(Barrier.channel):{\($0.tag)}" }
   }
 

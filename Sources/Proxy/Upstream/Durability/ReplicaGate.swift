@@ -9,6 +9,9 @@ struct ReplicaGate {
   /// Without waiting writes, a closed gate is checked this often.
   private static let idleProbeMilliseconds: Int64 = 1000
 
+  /// A shortage of this length closes the gate, however long writes in flight may wait.
+  static let shortageMax: Milliseconds = 1000
+
   private(set) var isClosed = false
   /// What the last round found while the gate was closed; nil if it failed or none has ended.
   private(set) var coverage: ReplicaCoverage?
