@@ -64,7 +64,10 @@ enum ServerReply: Equatable {
   /// Returns the rejection that a reply names, if any.
   static func rejection(_ frame: UnsafeRawBufferPointer, isScript: Bool) -> Rejection? {
     guard let whole = errorText(frame) else { return nil }
-    let text = isScript ? unwrapped(whole) : whole
+    var text = isScript ? unwrapped(whole) : whole
+    // `EXEC` is rejected if the node's state has changed since its commands were queued.
+    let abort: StaticString = "EXECABORT Transaction discarded because of: "
+    if !isScript, starts(text, with: abort) { text = text.dropFirst(abort.utf8CodeUnitCount) }
     return rejections.first { starts(text, with: $0.prefix) }?.rejection
   }
 

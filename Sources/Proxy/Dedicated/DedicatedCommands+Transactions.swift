@@ -15,7 +15,7 @@ extension DedicatedCommands {
       guard context.admits(client, frame.count) else {
         return context.refuseOverload(client)
       }
-      noteQueued(client, nil, arguments)
+      noteQueued(client, nil, arguments, at: client.order.issued)
       upstream.send(client, frame, .client, on: link)
       return .done
     }
@@ -48,14 +48,43 @@ extension DedicatedCommands {
     guard context.admits(client, frame.count) else {
       return context.refuseOverload(client)
     }
-    noteQueued(client, index, arguments)
+    noteQueued(client, index, arguments, at: client.order.issued)
     if let result = handleUnqueueable(client, index, arguments) { return result }
     upstream.withRewrites(index, arguments, frame) { upstream.send(client, $0, .client, on: link) }
     return .done
   }
 
+  /// Restarts a transaction with the commands whose replies the client already has.
+  func handlePostponed(
+    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments,
+    _ frame: UnsafeRawBufferPointer
+  ) -> Disposition {
+    let upstream = route(client)
+    guard let link = client.dedicatedLink.flatMap({ links[$0] }) else {
+      guard upstream.maySend(.background, of: client) else { return upstream.awaitWrites(client) }
+      return pin(client, index, arguments, frame)
+    }
+    let commands = client.pinned.queuedCommands.all
+    client.pinned.began(at: client.order.issued)
+    if client.isAsking { upstream.sendAsking(for: client, on: link) }
+    upstream.dedicatedLinks.setUp(link, client, ["MULTI"])
+    for command in commands {
+      reader.withArguments(command) { arguments in
+        let index = table.find(arguments)
+        noteQueued(client, index, arguments, at: nil)
+        upstream.withRewrites(index, arguments, arguments.frame) {
+          upstream.enqueue($0, client.id, 0, .setup, on: link)
+        }
+      }
+    }
+    return .wait(.setup)
+  }
+
   /// - Parameter index: Nil for an unknown command, which counts as a write.
-  private func noteQueued(_ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments) {
+  private func noteQueued(
+    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments, at position: UInt64?
+  ) {
+    client.pinned.queuedCommands.append(arguments.frame, at: position)
     client.pinned.queued(isWrite: index.map { table.facts($0).isWrite } ?? true)
     guard client.durability.isReplicated || configuration.hostLoss != nil else { return }
     client.pinned.transactionContent.queued(index, arguments, table)

@@ -91,21 +91,6 @@ struct DedicatedCommands: WorkerComponent {
     }
   }
 
-  /// Restarts a transaction at its first command. The client already has the reply to `MULTI`.
-  private func handlePostponed(
-    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments,
-    _ frame: UnsafeRawBufferPointer
-  ) -> Disposition {
-    let upstream = route(client)
-    if let link = client.dedicatedLink.flatMap({ links[$0] }) {
-      client.pinned.began(at: client.order.issued)
-      upstream.dedicatedLinks.setUp(link, client, ["MULTI"])
-      return .wait(.setup)
-    }
-    guard upstream.maySend(.background, of: client) else { return upstream.awaitWrites(client) }
-    return pin(client, index, arguments, frame)
-  }
-
   /// - Parameter note: Updates the client's state. It is called only if the command is sent.
   private func send(
     _ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, on link: Link,

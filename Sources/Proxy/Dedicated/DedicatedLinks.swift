@@ -91,7 +91,7 @@ struct DedicatedLinks: UpstreamComponent {
   }
 
   /// Requeues a command that the node cannot execute right now. It must be the only command on its
-  /// connection, or the first one of a transaction, which then restarts.
+  /// connection, or part of a transaction, which then restarts.
   ///
   /// - Parameter isRejected: False if the command was only redirected.
   func deferFirst(_ link: Link, retryMilliseconds: Int64, isRejected: Bool = true) -> Bool {
@@ -99,13 +99,13 @@ struct DedicatedLinks: UpstreamComponent {
       let entry = link.queue.entries.first
     else { return false }
     let position = entry.position + UInt64(entry.answered)
-    let isQueued = entry.kind == .client && client.pinned.transaction != .none
+    let isQueued = entry.kind != .transactionBegin && client.pinned.transaction != .none
     switch entry.kind {
-    case .client where isQueued:
+    case .client where isQueued, .transactionEnd:
       guard client.pinned.mayPostpone(at: position) else { return false }
     case .client, .transactionBegin: guard link.queue.replyCount == 1 else { return false }
     case .own, .lead, .sessionCall, .driverLock, .driverRelease, .kill, .keysScan, .scriptLoad,
-      .configSet, .keyspaceEvents, .question, .setup, .transactionEnd, .unwatch, .tracking,
+      .configSet, .keyspaceEvents, .question, .setup, .unwatch, .tracking,
       .interrupt, .marker, .move, .unblock, .barrierMark, .barrier:
       return false
     }
@@ -113,7 +113,7 @@ struct DedicatedLinks: UpstreamComponent {
     guard position + UInt64(link.queue.replyCount) == client.order.issued,
       context.mayRetry(client, client.order.issued - 1, isRejected: isRejected)
     else { return false }
-    if isQueued { client.pinned.postponed() }
+    if isQueued { client.pinned.postponed(from: position, at: now) }
     if entry.kind == .transactionBegin { client.pinned.notBegun() }
     if let blocking = client.pinned.blocking {
       client.pinned.blocksAgain(at: position, untilMilliseconds: blocking.untilMilliseconds)
@@ -150,7 +150,14 @@ struct DedicatedLinks: UpstreamComponent {
       return
     }
     let text = String(decoding: reply.dropFirst().dropLast(2), as: UTF8.self)
-    let isFinal = LinkHandshake.isFinalRefusal(text)
+    // An open transaction is being restarted, and the error is about one of its commands.
+    if client.pinned.isOpen, ServerReply.isTransient(reply) {
+      client.pinned.setupRefusal = text
+      client.pinned.postponed(from: client.order.issued, at: now)
+      _ = withdrawCommands(of: client, from: link)
+      return context.retry(client, atMilliseconds: now + 100)
+    }
+    let isFinal = !client.pinned.isOpen && LinkHandshake.isFinalRefusal(text)
     if isFinal {
       upstream.refuseDatabase(client.group, text)
     } else {

@@ -14,7 +14,7 @@ struct Pinned {
     case open(isPoisoned: Bool, isWriting: Bool)
     /// `EXEC` or `DISCARD` was sent. Becomes `none` on its reply, or if the connection is lost.
     case ending(isPoisoned: Bool, isWriting: Bool)
-    /// Redis temporarily rejected the first command, and nothing was executed. Becomes `open` on
+    /// Redis temporarily rejected a command, and nothing was executed. Becomes `open` on
     /// another connection, or `failed` if there is none.
     case postponed
     /// The connection was lost, and nothing was executed. Becomes `none` on `EXEC`, which reports
@@ -66,6 +66,7 @@ struct Pinned {
   }
   /// What the reply to the last transaction carries. Tracked only if its wait can expire.
   var transactionContent = TransactionContent()
+  var queuedCommands = QueuedCommands()
   /// The position of its transaction's first command.
   private var firstPosition: UInt64 = 0
   /// How many times commands were requeued since the connection's last reply.
@@ -121,6 +122,7 @@ struct Pinned {
   mutating func began(at position: UInt64) {
     transaction = .open(isPoisoned: false, isWriting: false)
     transactionContent = TransactionContent()
+    queuedCommands = QueuedCommands()
     firstPosition = position
   }
 
@@ -128,13 +130,20 @@ struct Pinned {
   /// before earlier commands are answered.
   func isQueued(at position: UInt64) -> Bool { transaction != .none && position >= firstPosition }
 
-  /// Whether the transaction can restart if Redis rejects the command at this position: no other
-  /// command is queued, and no other state would be lost.
+  /// Whether the transaction can restart if Redis rejects the command at this position.
   func mayPostpone(at position: UInt64) -> Bool {
-    (isOpen || isEnding) && !isPoisoned && !hasState && position == firstPosition
+    (isOpen || isEnding) && !isPoisoned && !isTracking && stream == .none && isQueued(at: position)
+      && queuedCommands.hasAll(before: position)
   }
 
-  mutating func postponed() { transaction = .postponed }
+  /// Redis cannot restart a transaction and keep its watch, so the keys count as changed. The
+  /// transaction still waits for Redis to accept it, or the app would retry in a busy loop.
+  mutating func postponed(from position: UInt64, at now: Int64) {
+    transaction = .postponed
+    queuedCommands.removeAll(from: position)
+    if isWatching { rejected.watch = RejectedState.Failure(cause: .noMaster, milliseconds: now) }
+    watch = .none
+  }
 
   /// Holdfast rejected a command between `MULTI` and `EXEC`, so `EXEC` answers `EXECABORT`.
   mutating func rejectedInTransaction() {
@@ -169,6 +178,7 @@ struct Pinned {
   mutating func ended() {
     transaction = .none
     watch = .none
+    queuedCommands = QueuedCommands()
     rejected.multi = nil
     rejected.watch = nil
   }

@@ -135,10 +135,10 @@ extension Upstream {
 
   /// Calls `body` with the command as it is sent to Redis (``CommandRewrites``).
   func withRewrites<Result>(
-    _ index: CommandIndex, _ arguments: RequestArguments, _ frame: UnsafeRawBufferPointer,
+    _ index: CommandIndex?, _ arguments: RequestArguments, _ frame: UnsafeRawBufferPointer,
     _ body: (UnsafeRawBufferPointer) -> Result
   ) -> Result {
-    guard let rewrites = configuration.rewrites,
+    guard let rewrites = configuration.rewrites, let index,
       let rewritten = rewrites.rewritten(table[index].name, arguments)
     else { return body(frame) }
     return rewritten.withUnsafeBytes(body)
