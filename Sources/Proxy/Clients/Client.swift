@@ -125,6 +125,8 @@ public final class Client {
   var isWritable = true
   var isOutputQueued = false
   var isReadPaused = false
+  /// Whether a command of its current pipeline has waited to see if the master accepts writes.
+  var hasAwaitedWrites = false
   /// Whether its commands are being dispatched right now.
   var isBeingRead = false
   /// Whether backpressure was lifted because the client reads only after it has written everything.

@@ -42,6 +42,7 @@ extension Worker {
 
   @inline(__always) func receive(_ bytes: UnsafeRawBufferPointer, from client: Client) {
     if client.inputCount == 0 {
+      client.hasAwaitedWrites = false
       let taken = process(client, bytes)
       if taken < bytes.count {
         bufferInput(client, UnsafeRawBufferPointer(rebasing: bytes[taken...]))

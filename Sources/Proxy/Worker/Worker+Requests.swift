@@ -261,6 +261,7 @@ extension Worker {
         guard upstream.maySend(reader.effect(of: index, arguments), of: client) else {
           return upstream.awaitWrites(client)
         }
+        if upstream.errorHandler.mustAwaitWrites(client, before: facts) { return .wait(.settle) }
         upstream.noteWrite(client)
       } else if !context.budget.largeReads.isEmpty {
         if context.budget.largeReads.breaksConnection(frame, database: client.database, at: now) {
