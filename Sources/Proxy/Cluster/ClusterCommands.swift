@@ -84,7 +84,7 @@ struct ClusterCommands: WorkerComponent {
     // An earlier `SCRIPT LOAD` is remembered only once it is answered.
     let isScriptFlush = arguments.isScriptFlush
     if isScriptFlush, !client.order.isSettled { return .wait(.settle) }
-    let isWrite = index.map { table.facts($0).isWrite } ?? true
+    let isWrite = reader.isWrite(index, arguments)
     let byteCount = arguments.frame.count
     if let result = checkAdmission(client, plan, isWrite: isWrite, byteCount: byteCount) {
       return result

@@ -3,7 +3,7 @@ import DequeModule
 import RESP
 import Sessions
 
-/// Parses queued commands again to find their effects and keys. Its only state is scratch storage.
+/// Parses queued commands again to find their effects and keys.
 struct CommandReader {
   let table = CommandTable.standard
   let scriptLoad = CommandTable.standard.find(named: "SCRIPT", "LOAD")
@@ -11,6 +11,7 @@ struct CommandReader {
   let eval = CommandTable.standard.find(named: "EVAL")
   let evalReadOnly = CommandTable.standard.find(named: "EVAL_RO")
   let touches = ["GETEX", "HGETEX"].compactMap { CommandTable.standard.find(named: $0) }
+  let modules = ModuleCommands()
   private let storage = Storage()
 
   private final class Storage {
@@ -31,9 +32,13 @@ struct CommandReader {
 
   func name(of command: [UInt8]) -> String? { index(of: command).map { table[$0].name } }
 
-  /// An unknown command counts as a write.
   func isWrite(_ command: [UInt8]) -> Bool {
-    index(of: command).map { table.facts($0).isWrite } ?? true
+    withArguments(command) { isWrite(table.find($0), $0) }
+  }
+
+  /// A command that the table lacks counts as a write, unless the master has flagged it as a read.
+  func isWrite(_ index: CommandIndex?, _ arguments: RequestArguments) -> Bool {
+    index.map { table.facts($0).isWrite } ?? !modules.isRead(arguments)
   }
 
   /// Whether a null reply proves that nothing was written. For other commands, null can be the old
@@ -182,9 +187,11 @@ struct CommandReader {
     if facts?.namesItsKeys != true && !isRewritten || keys == .none { keys = .any }
     let replay =
       isRewritten
-      ? .settling : index.map { table.replayClass(of: $0, arguments: arguments) } ?? .once
+      ? .settling
+      : index.map { table.replayClass(of: $0, arguments: arguments) }
+        ?? (modules.isRepeatable(arguments) ? .read : .once)
     return Unanswered(
-      client: client, replay: replay, isWrite: facts?.isWrite ?? true, wasSent: wasSent,
+      client: client, replay: replay, isWrite: isWrite(index, arguments), wasSent: wasSent,
       keys: keys,
       sources: replay == .read
         ? keys : index.map { sources(of: $0, arguments) } ?? .none,

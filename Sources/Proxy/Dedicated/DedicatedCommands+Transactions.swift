@@ -80,14 +80,15 @@ extension DedicatedCommands {
     return .wait(.setup)
   }
 
-  /// - Parameter index: Nil for an unknown command, which counts as a write.
   private func noteQueued(
     _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments, at position: UInt64?
   ) {
     client.pinned.queuedCommands.append(arguments.frame, at: position)
-    client.pinned.queued(isWrite: index.map { table.facts($0).isWrite } ?? true)
+    let isWrite = reader.isWrite(index, arguments)
+    client.pinned.queued(isWrite: isWrite)
     guard client.durability.isReplicated || configuration.hostLoss != nil else { return }
-    client.pinned.transactionContent.queued(index, arguments, table)
+    client.pinned.transactionContent.queued(
+      isWrite ? ReplyContent(of: index, arguments, in: table) : nil)
   }
 
   /// Answers a command that cannot be part of a transaction. Returns nil if it can be queued.

@@ -51,7 +51,7 @@ struct DedicatedCommands: WorkerComponent {
     guard route(client).maySend(reader.effect(of: index, arguments), of: client) else {
       return route(client).awaitWrites(client)
     }
-    if index.map({ table.facts($0).isWrite }) ?? true { route(client).noteWrite(client) }
+    if reader.isWrite(index, arguments) { route(client).noteWrite(client) }
     if client.pinned.stream != .none,
       let result = handleWhileSubscribed(client, link, index, arguments, frame)
     {

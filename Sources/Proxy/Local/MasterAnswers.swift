@@ -73,9 +73,9 @@ struct MasterAnswers {
     return count
   }
 
-  /// Returns the command name of a pending question.
-  func command(of number: UInt64) -> [UInt8]? {
-    questions.first { $0.number == number && $0.answer == nil }?.words.first
+  /// Returns the arguments of a pending question.
+  func question(of number: UInt64) -> [[UInt8]]? {
+    questions.first { $0.number == number && $0.answer == nil }?.words
   }
 
   /// Stores a reply. If `isPassing`, it is a transient error, and only waiting clients get it.

@@ -2,7 +2,7 @@
 import Failover
 import RESP
 
-// `INFO` and `CONFIG GET`, which are sent to the master once for all clients that need the answer.
+// `INFO`, `CONFIG GET` and `COMMAND INFO`, which are sent once for all clients that ask.
 extension Upstream {
   /// Makes a client wait for the master's reply, and sends the question unless it is in flight.
   /// Returns false if no master can be asked now.
@@ -28,7 +28,12 @@ extension Upstream {
   }
 
   func receiveAnswer(_ number: UInt64, _ reply: UnsafeRawBufferPointer) {
-    guard let command = answers.command(of: number) else { return }
+    guard let words = answers.question(of: number), let command = words.first else { return }
+    if words.starts(with: Self.commandInfo), let name = words.last {
+      let entry = RESPValue(reply: reply)?.elements?.first?.elements
+      reader.modules.classify(
+        name, flags: entry?.dropFirst(2).first?.elements?.compactMap(\.text) ?? [])
+    }
     answers.take(
       parseAnswer(reply, isInfo: command.elementsEqual("INFO".utf8)),
       isPassing: ServerReply.isTransient(reply), for: number, nowMilliseconds: now)
@@ -60,6 +65,16 @@ extension Upstream {
       guard let client = clients[id], client.block == .answer else { continue }
       context.waiting.end(client)
     }
+  }
+
+  private static let commandInfo = [Array("COMMAND".utf8), Array("INFO".utf8)]
+
+  /// Whether the client must wait until the master has said if an unknown command is a read.
+  @inline(never) func awaitsFlags(_ client: Client, of arguments: RequestArguments) -> Bool {
+    guard !client.isFailingFast, !arguments.isHTTP, !arguments.isOwnCommand,
+      let name = reader.modules.unclassifiedName(arguments, at: Instant(now))
+    else { return false }
+    return askMaster(client, Self.commandInfo + [name])
   }
 
   enum SizeCheck {

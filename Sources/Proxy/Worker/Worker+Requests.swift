@@ -175,6 +175,7 @@ extension Worker {
     {
       return result
     }
+    if index == nil, route(client).awaitsFlags(client, of: arguments) { return .wait(.answer) }
     if frame.count > RequestLimits.smallestBytes,
       let result = handleLarge(client, index, arguments, frame)
     {
@@ -215,10 +216,7 @@ extension Worker {
       if let result = dedicated.handleAfterRejection(client, index, arguments) { return result }
       if client.pinned.isInUse { return dedicated.handle(client, index, arguments, frame) }
     }
-    guard let index else {
-      context.meter.currentClass = .write
-      return handleUnknown(client, arguments, frame)
-    }
+    guard let index else { return handleUnknown(client, arguments, frame) }
     return dispatchByRoute(client, index, arguments, frame)
   }
 
@@ -328,8 +326,10 @@ extension Worker {
       context.finish(client)
       return .done
     }
-    guard upstream.maySend(.write, of: client) else { return upstream.awaitWrites(client) }
-    upstream.noteWrite(client)
+    let effect = reader.effect(of: nil, arguments)
+    guard upstream.maySend(effect, of: client) else { return upstream.awaitWrites(client) }
+    context.meter.currentClass = effect == .read ? .read : .write
+    if effect != .read { upstream.noteWrite(client) }
     return forward(client, frame, .client, to: upstream)
   }
 

@@ -84,10 +84,9 @@ struct TransactionContent: Equatable {
     !returnsData ? .acknowledgement : acknowledges ? .dataAndAcknowledgement : .data
   }
 
-  mutating func queued(_ index: CommandIndex?, _ arguments: RequestArguments, _ table: CommandTable)
-  {
-    guard index.map({ table.facts($0).isWrite }) ?? true else { return hasRead = true }
-    let content = ReplyContent(of: index, arguments, in: table)
+  /// - Parameter content: Nil for a read.
+  mutating func queued(_ content: ReplyContent?) {
+    guard let content else { return hasRead = true }
     // A write may remove what was read before it, as in `LRANGE` and then `LTRIM`.
     if hasRead || content != .acknowledgement { returnsData = true }
     if content != .data { acknowledges = true }

@@ -6,7 +6,7 @@ import Sessions
 enum Effect: CaseIterable {
   case read
   /// Needs a master that accepts writes, but its reply acknowledges none: the start of a
-  /// transaction, or a session's sliding expiry.
+  /// transaction, a session's sliding expiry, or a read that Redis flags as a write, like `SORT`.
   case background
   /// A read that also changes an expiry, such as `GETEX`.
   case touch
@@ -39,9 +39,9 @@ enum Effect: CaseIterable {
 }
 
 extension CommandReader {
-  /// - Parameter index: Nil for an unknown command, which counts as a write.
+  /// - Parameter index: Nil for a command that the table lacks.
   func effect(of index: CommandIndex?, _ arguments: RequestArguments) -> Effect {
-    guard let index else { return .write }
+    guard let index else { return isWrite(nil, arguments) ? .write : .read }
     let facts = table.facts(index)
     guard facts.isWrite else {
       // A transaction that begins just before a promotion could only fail.
@@ -49,7 +49,7 @@ extension CommandReader {
         ? .background : .read
     }
     if touches.contains(index) { return .touch }
-    return table.replayClass(of: index, arguments: arguments) == .read ? .touch : .write
+    return table.replayClass(of: index, arguments: arguments) == .read ? .background : .write
   }
 
   func effect(of command: [UInt8]) -> Effect {
