@@ -209,6 +209,8 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var repointsReplicas = false
   /// `failover.hostLossMilliseconds`.
   package var hostLossMilliseconds: Int64 = 0
+  /// How many dedicated connections this host may open to one master.
+  package var dedicatedMax = 0
   /// Whether writes are acknowledged only once replicas have them.
   package var isDurabilityReplicated = false
   /// Nil for asynchronous durability and for a fixed number of replicas.

@@ -2,7 +2,20 @@
 
 // Redis closes a connection that exceeds one of its size limits, and apps share connections.
 extension Doctor {
-  static let limitChecks: [Check] = [requestLimits, replyLimit]
+  static let limitChecks: [Check] = [requestLimits, replyLimit, poolLimits]
+
+  private static let poolLimits: Check = { facts in
+    facts.reachableNodes.compactMap { node -> Finding? in
+      guard let limit = node.infoNumber("maxclients"), limit > 0, limit < facts.dedicatedMax else {
+        return nil
+      }
+      return Finding(
+        .advice, "pool-exceeds-maxclients", node.address,
+        "maxclients is \(limit), but this host alone may open \(facts.dedicatedMax) dedicated connections",
+        "At the limit, Redis rejects the other hosts too. Raise maxclients, or lower "
+          + "pool.blockingPerWorker and pool.leasedPerWorker.")
+    }
+  }
 
   private static let requestLimits: Check = { facts in
     facts.reachableNodes.flatMap { node in

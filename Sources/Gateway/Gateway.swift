@@ -264,6 +264,11 @@ package final class Gateway: Sendable {
   /// The number of workers.
   package var workerCount: Int { workers.count }
 
+  /// The most dedicated connections that one worker recently had to one master.
+  package func dedicatedCount(in budget: DedicatedBudget) -> Int {
+    shared.statistics.dedicatedCount(in: budget)
+  }
+
   /// Returns the combined statistics of all workers.
   package func statistics() async throws -> WorkerStatistics {
     var sum = WorkerStatistics()

@@ -68,6 +68,7 @@ final class WorkerLoop: ReactorWork {
     worker.host.statistics = { statistics.sum($0, of: index) }
     worker.host.holdsLock = { [locks = shared.locks] in !locks.held(by: $0, from: index).isEmpty }
     worker.host.withGuessLimit = { statistics.withGuessLimit($0) }
+    worker.host.lacksDescriptors = { [reserve = shared.descriptors] in reserve.isInUse }
     worker.host.groupsOf = { [unowned self] in connection($0)?.peerGroups() ?? [] }
     woken(eventCount: 0)
   }

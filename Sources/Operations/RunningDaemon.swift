@@ -44,7 +44,7 @@ package struct RunningDaemon: Sendable {
   }
 
   /// The recorded faults, a shortage of replicas, a missing write lease, half-open slots, seeds of
-  /// another cluster, and a rotated password that Redis rejects.
+  /// another cluster, a nearly full pool, and a rotated password that Redis rejects.
   var currentTroubles: [Troubles.Trouble] {
     let part = "redis.passwordFile"
     let status = monitor.status
@@ -53,7 +53,7 @@ package struct RunningDaemon: Sendable {
       shortage?.trouble, WriteLeaseLapse(status)?.trouble, status.cluster?.halfOpenTrouble,
       status.cluster?.foreignSeedTrouble,
     ]
-    let recorded = troubles.all + derived.compactMap { $0 }
+    let recorded = troubles.all + derived.compactMap { $0 } + poolTroubles
     guard gateway.isPasswordRejected, !recorded.contains(where: { $0.part == part }) else {
       return recorded
     }
@@ -61,6 +61,22 @@ package struct RunningDaemon: Sendable {
       part: part, text: "\(part): Redis rejects the new password, so no failover can be followed",
       advice: "Correct the file, or add the password in Redis, before you remove the old one.")
     return recorded + [rejected]
+  }
+
+  private var poolTroubles: [Troubles.Trouble] {
+    DedicatedBudget.allCases.compactMap { budget in
+      let (count, limit) = (
+        gateway.dedicatedCount(in: budget), live.current.gateway.proxy.limit(of: budget)
+      )
+      // One process is refused at three quarters.
+      guard limit > 0, count * 3 > limit * 2 else { return nil }
+      return Troubles.Trouble(
+        part: budget.setting,
+        text: "\(count) of the \(limit) connections of \(budget.setting) are in use",
+        advice:
+          "At the limit, clients wait and then get OVERLOADED. Raise the setting, or find the "
+          + "app with `holdfast clients`.")
+    }
   }
 
   /// Asks all parts. Throws when the daemon is stopping.

@@ -202,10 +202,14 @@ extension KeyTable {
       isAdvanced: true),
     Field(
       "leasedPerShard", \.proxy.leasesMax, .integer(1...4096), unit: "connections",
-      "Maximum dedicated connections. Further clients wait up to `failover.waitMilliseconds`, "
-        + "then get `OVERLOADED`.",
-      details:
-        "Allow one for each subscriber. Redis's `maxclients` must cover the total for all hosts."),
+      "Maximum dedicated connections, other than those of `pool.blockingPerWorker`. Further "
+        + "clients wait up to `failover.waitMilliseconds`, then get `OVERLOADED`.",
+      details: "Redis's `maxclients` must cover the total for all hosts."),
+    Field(
+      "blockingPerWorker", \.proxy.blockingMax, .integer(0...16_384), unit: "connections",
+      "Maximum dedicated connections for blocking commands and subscriptions. With 0, they count "
+        + "toward `pool.leasedPerWorker`. The default is 0 if that is set.",
+      details: "Allow one for each subscriber and for each idle job worker."),
     Field(
       "checkIdleMilliseconds", \.proxy.checkIdleMilliseconds, .milliseconds(100...600_000),
       unit: "milliseconds",

@@ -41,6 +41,12 @@ extension Settings {
     reader.read(environment: environment)
     reader.read(flags: flags)
     reader.applyImplied()
+    // A limit that was set by itself applies to all dedicated connections.
+    if reader.source(of: "pool.leasedPerShard") != .unset,
+      reader.source(of: "pool.blockingPerWorker") == .unset
+    {
+      reader.settings.gateway.proxy.blockingMax = 0
+    }
     if let directory = environment["CREDENTIALS_DIRECTORY"] {
       reader.read(credentials: directory)
     }

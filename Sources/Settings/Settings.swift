@@ -66,7 +66,7 @@ package struct Settings: Sendable {
   var readerWarnings: [String] = []
 
   /// All defaults; names no master yet.
-  package init() {}
+  package init() { gateway.proxy.blockingMax = 2048 }
 }
 
 extension Settings: Equatable {

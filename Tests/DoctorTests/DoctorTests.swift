@@ -316,6 +316,10 @@ struct DoctorTests {
         facts.nodes[0].info["connected_clients"] = "9000"
       }
     ),
+    (
+      "pool-exceeds-maxclients", .advice,
+      { ($0.nodes[0].info["maxclients"], $0.dedicatedMax) = ("1000", 2000) }
+    ),
     ("acl-not-asked", .advice, { $0.nodes[0].permissionsNotAsked = "ERR unknown subcommand" }),
   ]
 

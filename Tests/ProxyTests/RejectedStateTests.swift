@@ -93,7 +93,7 @@ extension [String] {
     rig.liftFence()
     #expect(
       rig.send(client, "INCR n", "EXEC").errorCodes == ["-NOMASTER", "-NOMASTER", "-EXECABORT"])
-    #expect(rig.upstream.pool.dedicatedCount == 0)
+    #expect(rig.upstream.pool.dedicated.total == 0)
   }
 
   @Test func nothingRunsInTheOldDatabaseAfterRejectedSelect() {

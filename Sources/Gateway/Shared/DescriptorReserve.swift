@@ -40,12 +40,17 @@ struct DescriptorReserve: Sendable {
 
   /// Whether TLS handshakes have used up their part of the reserve. They get one because a refusal
   /// can be sent only after the handshake.
-  var isFullForHandshakes: Bool {
+  var isFullForHandshakes: Bool { isNextInTop(quarters: 3) }
+
+  /// Whether only reserved descriptors are left.
+  var isInUse: Bool { isNextInTop(quarters: 4) }
+
+  private func isNextInTop(quarters: Int) -> Bool {
     guard wantedCount > 0 else { return false }
     let next = socket(AF_UNIX, CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
     guard next >= 0 else { return true }
     close(next)
-    return isInTop(quarters: 3, next)
+    return isInTop(quarters: quarters, next)
   }
 
   /// Reads the limit each time, because prlimit(1) can change it while the daemon runs.

@@ -31,6 +31,10 @@ final class HostStatistics: Sendable {
 
   var commandCount: UInt64 { byWorker.withLockedValue { $0.reduce(0) { $0 &+ $1.commands } } }
 
+  func dedicatedCount(in budget: DedicatedBudget) -> Int {
+    byWorker.withLockedValue { $0.compactMap { $0.dedicated[budget] }.max() ?? 0 }
+  }
+
   /// Returns the sum of this worker's current statistics and those last published by the others.
   func sum(_ own: WorkerStatistics, of index: Int) -> WorkerStatistics {
     byWorker.withLockedValue { all in

@@ -28,6 +28,9 @@ extension DeploymentFacts {
     isAuthenticated = settings.redis.passwordFile != nil
     descriptorsMax = OpenFiles.countMax
     descriptorsNeeded = settings.gateway.proxy.clientsMax + reservedDescriptorCount
+    dedicatedMax =
+      settings.gateway.workerCount
+      * (settings.gateway.proxy.leasesMax + settings.gateway.proxy.blockingMax)
     memoryBytesMax = HostLimits.memoryBytesMax
     memoryBytesNeeded = settings.memoryBytesNeeded
     requestBytesMax = settings.gateway.proxy.requestBytesMax

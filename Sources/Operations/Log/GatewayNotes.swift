@@ -97,8 +97,8 @@ extension JournalEvent {
     case .poolExhausted(let leased):
       self.init(
         .poolExhausted,
-        "the pool of dedicated connections is exhausted (\(leased) in use), so transactions, "
-          + "blocking commands and subscriptions must wait; consider raising pool.leasedPerWorker",
+        "the pool of dedicated connections is exhausted (\(leased) in use), so clients must "
+          + "wait; consider raising pool.leasedPerWorker or pool.blockingPerWorker",
         fields: [("HOLDFAST_LEASED", "\(leased)")])
     case .poolRecovered:
       self.init(

@@ -76,16 +76,14 @@ struct Waiting {
 struct WaitLists {
   /// Waits for a master and for the end of a fence share one list.
   private var lists: [Client.Block: Deque<ClientID>] = [:]
-  private var dedicatedLinks = DedicatedQueue()
+  var dedicatedLinks = DedicatedQueue()
 
   var hasOthersThanForMaster: Bool {
     dedicatedLinks.count > 0 || lists.count > (count(.master) > 0 ? 1 : 0)
   }
 
-  /// - Parameter process: For dedicated links, a process whose clients are not counted.
-  func count(_ block: Client.Block, but process: UInt64? = nil) -> Int {
-    block == .dedicatedLink
-      ? dedicatedLinks.count(but: process) : lists[Self.list(of: block)]?.count ?? 0
+  func count(_ block: Client.Block) -> Int {
+    block == .dedicatedLink ? dedicatedLinks.count : lists[Self.list(of: block)]?.count ?? 0
   }
 
   fileprivate mutating func append(_ client: Client, _ block: Client.Block) {
@@ -103,11 +101,6 @@ struct WaitLists {
     for id in list { if isOver(id) { taken.append(id) } else { left.append(id) } }
     lists[Self.list(of: block)] = left.isEmpty ? nil : left
     return taken
-  }
-
-  /// Removes the first client that waits for a dedicated connection, skipping those of `process`.
-  mutating func takeFirstForDedicated(but process: UInt64?) -> ClientID? {
-    dedicatedLinks.popFirst(but: process)
   }
 
   private static func list(of block: Client.Block) -> Client.Block {

@@ -81,9 +81,10 @@ enum ErrorReply {
     "\(ErrorWord.overloaded) partial requests exceed limits.inFlightBytesTotal, and this is the "
     + "largest; it was not executed; send smaller requests or raise the limit"
 
-  static let noDedicatedLink =
+  static func noDedicatedLink(_ budget: DedicatedBudget) -> String {
     "\(ErrorWord.overloaded) this command needs a dedicated connection to Redis and none is "
-    + "available; nothing was executed; try again later or raise pool.leasedPerWorker"
+      + "available; nothing was executed; try again later or raise \(budget.setting)"
+  }
 
   static let tooManyDatabases =
     "\(ErrorWord.overloaded) too many databases are in use at the same time; nothing was "

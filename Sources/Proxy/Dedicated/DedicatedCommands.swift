@@ -14,9 +14,10 @@ struct DedicatedCommands: WorkerComponent {
   /// Assigns a dedicated connection to a client, then handles the command there.
   func pin(
     _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments,
-    _ frame: UnsafeRawBufferPointer
+    _ frame: UnsafeRawBufferPointer, from budget: DedicatedBudget = .short
   ) -> Disposition {
     let upstream = route(client)
+    client.pinned.budget = budget
     // The shared link must have answered the client first, so that replies keep their order.
     guard client.order.isSettled else { return .wait(.settle) }
     guard upstream.view.isServing, !upstream.mayStillExecute(client) else {
@@ -28,7 +29,8 @@ struct DedicatedCommands: WorkerComponent {
     if client.isFailingFast, let refusal = client.pinned.setupRefusal {
       return context.reject(client, .noMaster, refusal)
     }
-    guard !upstream.hasUsedShare(client), let spare = upstream.pool.takeSpare(for: client.group)
+    guard upstream.admits(DedicatedClaim(client)),
+      let spare = upstream.pool.takeSpare(for: client.group)
     else { return upstream.awaitDedicatedLink(client) }
     guard upstream.dedicatedLinks.assign(spare, to: client) else { return .wait(.setup) }
     return handle(client, index, arguments, frame)
@@ -213,6 +215,7 @@ struct DedicatedCommands: WorkerComponent {
   func interrupt(_ client: Client, _ frame: UnsafeRawBufferPointer) -> Disposition {
     let upstream = route(client)
     guard client.order.isSettled else { return .wait(.settle) }
+    client.pinned.budget = .short
     // No check for a verified master: it may be unverified just because the script keeps it busy.
     guard let spare = upstream.pool.takeSpare() else {
       return upstream.view.isServing

@@ -116,6 +116,7 @@ extension DedicatedLinks {
       }
       // The lost connection must have nothing left to execute, as before any dedicated link.
       guard upstream.view.isServing, client.order.isSettled, !upstream.mayStillExecute(client),
+        upstream.pool.dedicated.room(in: client.pinned.budget, configuration) > 0,
         let spare = upstream.pool.takeSpare(for: client.group)
       else {
         context.waiting.keep(client, .moving)

@@ -32,8 +32,7 @@ struct DedicatedLinks: UpstreamComponent {
 
   /// Gives a ready spare connection to the first waiting client, or adds it to the pool.
   func offer(_ link: Link) {
-    let saturated = upstream.pool.processAtLimit(of: configuration.leasesMax)
-    while let id = upstream.waiters.takeFirstForDedicated(but: saturated) {
+    while let id = upstream.waiters.dedicatedLinks.popFirst(where: upstream.admits) {
       guard let client = clients[id], client.block == .dedicatedLink else { continue }
       context.noteWait(client)
       if assign(link, to: client) {

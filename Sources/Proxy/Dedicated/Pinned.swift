@@ -72,6 +72,8 @@ struct Pinned {
   /// How many times commands were requeued since the connection's last reply.
   private(set) var tries = 0
   private(set) var watch = Watch.none
+  /// The budget of the connection that it has or waits for.
+  var budget = DedicatedBudget.short
   var isTracking = false
   private(set) var stream = Stream.none
   private(set) var blocking: Blocking?

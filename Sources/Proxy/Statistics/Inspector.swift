@@ -17,6 +17,9 @@ struct Inspector: WorkerComponent {
     result.inFlightBytes = context.budget.commandBytes + context.budget.inputBytes
     result.unreadBytes = context.budget.outputBytes
     result.linksReady = links.all.reduce(0) { $0 + ($1.isReady ? 1 : 0) }
+    for budget in DedicatedBudget.allCases {
+      result.dedicated[budget] = router.upstreams.map { $0.pool.dedicated[budget] }.max()
+    }
     let waits = waitDeadlines
     result.waiting = waits.count
     result.firstDeadlineMilliseconds = waits.values.filter { $0 > 0 }.min()

@@ -61,6 +61,8 @@ public struct WorkerStatistics: Sendable, Equatable {
   package internal(set) var failed: [FailureCause: UInt64] = [:]
   /// Empty unless `commands.countCrossSlot` has been on.
   package internal(set) var crossSlot: [CrossSlotUse: UInt64] = [:]
+  /// The most dedicated connections that one worker has to one master.
+  package internal(set) var dedicated: [DedicatedBudget: Int] = [:]
   package internal(set) var recent = RecentRequests()
 
   package var failedTotal: UInt64 { failed.values.reduce(0, +) }
@@ -104,6 +106,7 @@ public struct WorkerStatistics: Sendable, Equatable {
     left.consoleCommands += right.consoleCommands
     left.failed.merge(right.failed, uniquingKeysWith: +)
     left.crossSlot.merge(right.crossSlot, uniquingKeysWith: +)
+    left.dedicated.merge(right.dedicated, uniquingKeysWith: max)
     left.recent += right.recent
     left.waits += right.waits
     left.linkLosses += right.linkLosses

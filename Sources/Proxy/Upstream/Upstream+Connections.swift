@@ -60,17 +60,24 @@ extension Upstream {
     let needed = neededSpareCount
     let size = pool.poolSize(of: sparesMax, at: now)
     while !context.drain.isActive,
-      pool.spareCount < needed || pool.spareCount + pool.dedicatedCount < size,
-      pool.spareCount + pool.dedicatedCount < configuration.leasesMax
+      pool.spareCount < needed || pool.spareCount + pool.dedicated.total < size, mayAddSpare
     { connect(pool.make(.spare, for: self)) }
   }
 
-  private var neededSpareCount: Int {
-    let saturated = pool.processAtLimit(of: configuration.leasesMax)
-    return max(
-      waiters.count(.dedicatedLink, but: saturated) + waiters.count(.moving),
-      min(1, sparesMax))
+  /// File descriptors are reserved only for the budget of short uses.
+  private var mayAddSpare: Bool {
+    let count = pool.spareCount + pool.dedicated.total
+    return count < configuration.leasesMax
+      || count < configuration.leasesMax + configuration.blockingMax
+        && pool.spareCount < configuration.leasesMax && !context.host.lacksDescriptors()
   }
+
+  private var neededSpareCount: Int {
+    let waiting = waiters.dedicatedLinks.count(where: admits) + waiters.count(.moving)
+    return max(waiting, min(1, sparesMax))
+  }
+
+  func admits(_ claim: DedicatedClaim) -> Bool { pool.dedicated.admits(claim, configuration) }
 
   /// Every host connects to every shard of a cluster, so spares are opened only once they are used.
   private var sparesMax: Int {

@@ -23,7 +23,7 @@ extension Upstream {
   func isWaitOver(_ client: Client) -> Bool {
     guard client.deadline.milliseconds <= now else { return false }
     let isConnecting =
-      client.block == .master || client.block == .dedicatedLink && !isAtDedicatedLimit(client)
+      client.block == .master || client.block == .dedicatedLink && admits(DedicatedClaim(client))
     return !isConnecting || !hasGrace(after: client.deadline.milliseconds)
   }
 
@@ -103,16 +103,12 @@ extension Upstream {
   }
 
   func awaitDedicatedLink(_ client: Client) -> Disposition {
-    if client.isFailingFast, isAtDedicatedLimit(client) {
+    if client.isFailingFast, !admits(DedicatedClaim(client)) {
       meter.overloaded()
-      return context.reject(client, .overloaded, ErrorReply.noDedicatedLink)
+      return context.reject(client, .overloaded, ErrorReply.noDedicatedLink(client.pinned.budget))
     }
     return context.hasTimedOut(client)
       ? context.rejectNoMaster(client, waitReason) : .wait(.dedicatedLink)
-  }
-
-  private func isAtDedicatedLimit(_ client: Client) -> Bool {
-    pool.dedicatedCount >= configuration.leasesMax || hasUsedShare(client)
   }
 
   /// Delays a read whose last reply was very large. Returns nil if it may be sent.
@@ -136,19 +132,14 @@ extension Upstream {
     return context.reject(client, .overloaded, ErrorReply.largeRead)
   }
 
-  func hasUsedShare(_ client: Client) -> Bool {
-    pool.processAtLimit(of: configuration.leasesMax).map { $0 == client.peer?.processKey }
-      ?? false
-  }
-
   /// Logs when the pool becomes exhausted and when it recovers. This is rate-limited, because
   /// clients can cause it at will.
   func notePool() {
     let isExhausted =
-      waiters.count(.dedicatedLink) > 0 && pool.dedicatedCount >= configuration.leasesMax
+      waiters.dedicatedLinks.count { pool.dedicated.room(in: $0.budget, configuration) == 0 } > 0
     guard context.meter.notes.poolChanged(isExhausted: isExhausted, at: now) else { return }
     context.outbox.append(
-      .note(isExhausted ? .poolExhausted(leased: pool.dedicatedCount) : .poolRecovered))
+      .note(isExhausted ? .poolExhausted(leased: pool.dedicated.total) : .poolRecovered))
   }
 
   /// Whether the daemon has just started and expects its first master.

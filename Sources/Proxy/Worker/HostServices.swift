@@ -20,6 +20,8 @@ public struct RandomSource: RandomNumberGenerator {
 
 /// What a worker needs from its host. Everything is injected, so that a run is reproducible.
 public struct HostServices {
+  /// Whether another connection would take a file descriptor that a failover needs.
+  package var lacksDescriptors: () -> Bool = { false }
   /// The source of session ids, nonces and jitter.
   public var random = RandomSource()
   /// The time of day, in microseconds since 1970: `TIME` answers with it.

@@ -27,6 +27,8 @@ public struct ProxyConfiguration: Sendable {
   public var sparesMax = 4
   /// The maximum number of dedicated connections.
   public var leasesMax = 64
+  /// A separate maximum for blocking commands and subscriptions; 0 counts them with the others.
+  package var blockingMax = 0
   /// The name of this host's connections in Redis' `CLIENT LIST`, without spaces.
   public var connectionName = "holdfast"
   /// How long a request may wait for a master.

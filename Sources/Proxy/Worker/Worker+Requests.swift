@@ -286,7 +286,7 @@ extension Worker {
       }
       if reason == .interrupt { return dedicated.interrupt(client, frame) }
       if let result = dedicated.handleAfterBrokenWatch(client, reason) { return result }
-      return dedicated.pin(client, index, arguments, frame)
+      return dedicated.pin(client, index, arguments, frame, from: configuration.budget(for: reason))
     case .pinnedOnly(let command):
       guard context.checkArity(client, index, arguments) else { return .done }
       return dedicated.handleWithoutLink(client, command, index, arguments)

@@ -6,8 +6,8 @@ struct LinkPool {
   /// What a link is used for. Only ``LinkPool`` changes it, because it counts links by purpose.
   struct Assignment {
     fileprivate(set) var purpose: Link.Purpose
-    /// The process of the client that has taken the link.
-    fileprivate var process: UInt64?
+    /// Set while the link is dedicated.
+    fileprivate var claim: DedicatedClaim?
   }
 
   private let upstream: UpstreamID
@@ -28,11 +28,10 @@ struct LinkPool {
   /// Whether such a link has ever been established.
   var hasConnected = false
 
-  /// How many links are spare, ready or not, and how many are dedicated.
+  /// How many links are spare, ready or not.
   private(set) var spareCount = 0
-  private(set) var dedicatedCount = 0
+  private(set) var dedicated = DedicatedUsage()
   private(set) var hasDedicated = false
-  private var dedicatedByProcess: [UInt64: Int] = [:]
   /// When the master was last replaced, if ever.
   private(set) var switchedMilliseconds: Int64?
 
@@ -155,12 +154,12 @@ struct LinkPool {
 
   mutating func assign(_ link: Link, to client: Client) {
     link.assignment.purpose = .dedicated(client.id)
-    link.assignment.process = client.peer?.processKey
+    link.assignment.claim = DedicatedClaim(client)
     client.pinned.attached(to: link.id)
     spareCount -= 1
-    dedicatedCount += 1
+    dedicated.add(1, to: DedicatedClaim(client))
     hasDedicated = true
-    if let process = link.assignment.process { dedicatedByProcess[process, default: 0] += 1 }
+
   }
 
   mutating func takeBack(_ link: Link) {
@@ -171,19 +170,7 @@ struct LinkPool {
   }
 
   private mutating func endAssignment(_ link: Link) {
-    dedicatedCount -= 1
-    guard let process = link.assignment.process, let count = dedicatedByProcess[process] else {
-      return
-    }
-    link.assignment.process = nil
-    dedicatedByProcess[process] = count == 1 ? nil : count - 1
-  }
-
-  /// Returns the process that has taken its maximum share, if any. The share is more than half, so
-  /// there is at most one.
-  func processAtLimit(of leasesMax: Int) -> UInt64? {
-    guard leasesMax >= 8 else { return nil }
-    return dedicatedByProcess.first { $0.value >= leasesMax - leasesMax / 4 }?.key
+    if let claim = link.assignment.claim.take() { dedicated.add(-1, to: claim) }
   }
 }
 
