@@ -56,6 +56,8 @@ durability:
   #mode: replicated
   # Keep accepting writes after the loss of a node. The default, all, counts dead replicas too.
   #replicas: in-sync
+  # Wait for stalled replicas as long as for a failover.
+  #timeoutMilliseconds: 15000
 
 metrics:
   # Serve Prometheus metrics and the status page. Off by default.

@@ -28,7 +28,12 @@ package enum Feature: Sendable, CaseIterable {
     case .fastFailover: [(key, "true")]
     case .repointing: [(key, "true")]
     case .hostLoss: [(key, "\(HostLossTiming.recommendedMilliseconds)")]
-    case .durability: [(key, "replicated"), ("durability.replicas", "in-sync")]
+    // Stalled replicas get as long as a failover does by default.
+    case .durability:
+      [
+        (key, "replicated"), ("durability.replicas", "in-sync"),
+        ("durability.timeoutMilliseconds", "15000"),
+      ]
     }
   }
 

@@ -79,6 +79,7 @@ struct RecommendedSetupTests {
         durability:
           mode: replicated
           replicas: in-sync
+          timeoutMilliseconds: 15000
 
         """
       #expect(user.folder.read("holdfastd.yaml").hasSuffix(settings))

@@ -54,8 +54,6 @@ KNOWN_ISSUES = (
                _both("replica restarts") + _sentinel("replica joins"), always=(STALL,)),
     KnownIssue("The other shards wait for their replicas on a host that has shut down.",
                _cluster("reboot", "rolling reboot"), always=(STALL,)),
-    KnownIssue("While both replicas stall, writes fail after a second instead of waiting.",
-               _both("both replicas stall"), always=("UNREPLICATED",)),
     KnownIssue("There is no fast failover if the master's last write reached only one replica.",
                _sentinel("kill", "lost host", "crash and delayed restart"), intermittent=(UNEVEN_STALL,)),
     KnownIssue("The third failover in ten minutes is left to Sentinel.",

@@ -62,9 +62,6 @@ struct KnownIssue {
       Self(cause: "Replicas are repointed only in Holdfast's own failovers", intermittent: timeouts)
     case (.replicaRestart, _), (.replicaJoin, .sentinel):
       Self(cause: "Writes wait for a replica that is loading")
-    case (.allReplicasStall, _):
-      Self(
-        cause: "The durability timeout is shorter than the stall", marks: [.error("UNREPLICATED")])
     case (.fullDisk, .sentinel):
       Self(
         cause: "MISCONF does not cause a fast failover",

@@ -30,6 +30,8 @@ extension Scenario.Settings {
     case (Feature.durability.key, "replicated", _): durability = .allReplicas
     case ("durability.replicas", "in-sync", _) where durability != .async:
       durability = .inSync(minReplicas: daemonDefaults.durability.minReplicas)
+    case ("durability.timeoutMilliseconds", _, let timeout?):
+      durabilityTimeoutMilliseconds = timeout
     default: preconditionFailure("add the recommended \(key): \(value) to Scenario.Settings")
     }
   }

@@ -60,6 +60,8 @@ struct Deployment {
         configuration.hostLoss = Int64(limit).flatMap { HostLossTiming(limitMilliseconds: $0) }
       case (Feature.durability.key, "replicated"):
         configuration.durability = .replicated(.all, timeoutMilliseconds: 1000)
+      case ("durability.timeoutMilliseconds", let timeout):
+        configuration.durability = .replicated(.all, timeoutMilliseconds: Int64(timeout) ?? 0)
       case ("durability.replicas", "in-sync"):
         configuration.usesInSyncSet = true
       default:
