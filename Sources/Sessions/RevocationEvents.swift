@@ -51,7 +51,10 @@ package struct RevocationEvents: Sendable {
 
   /// Whether an event is about this namespace, under this prefix and in this database.
   package func concerns(_ event: [UInt8], _ namespace: Namespace) -> Bool {
-    event.starts(with: head(namespace).utf8) || event == allUsers
+    // Drivers log out such a user only to leave a marker, and an app could not look it up.
+    guard !event.starts(with: (head(namespace) + #""type":"user","user":"holdfast-logout:"#).utf8)
+    else { return false }
+    return event.starts(with: head(namespace).utf8) || event == allUsers
   }
 
   /// The event in a pushed message, or nil if the message is from another channel.

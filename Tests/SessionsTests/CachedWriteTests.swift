@@ -143,7 +143,10 @@ import Testing
         #expect(try Self.set(runner, id, "\(number)").reply.word == "answer")
         return try runner.redis(bytes("HGET"), key, bytes("seen")) != first
       }
-      #expect(number > 2, "not with each write")
+      let seen = try runner.redis(bytes("HGET"), key, bytes("seen"))
+      #expect(
+        try #require(seen.clampedInteger) - #require(first.clampedInteger) >= 50,
+        "not with each write")
     }
   }
 

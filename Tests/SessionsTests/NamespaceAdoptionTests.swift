@@ -253,9 +253,39 @@ import Testing
     try await withSessions { rig, unnamed in
       _ = try unnamed.redis(bytes("SETEX"), bytes("app:1"), bytes(600), bytes("cart"))
       try unnamed.run("ATTACH", "ann", "app:1")
+      #expect(try Self.shop(rig, switchingIn: -10).run("LOGOUTALL", "ann")["count"] == .integer(0))
       #expect(try Self.shop(rig).run("LOGOUTALL", "ann")["count"] == .integer(1))
       #expect(try unnamed.redis(bytes("EXISTS"), bytes("app:1")) == .integer(0))
     }
+  }
+
+  @Test(arguments: [false, true], [0, 1])
+  func aHandleFromBeforeTheSwitchStillKills(isAdopted: Bool, lagSeconds: Int64) async throws {
+    try await withSessions { rig, unnamed in
+      let (shop, killer) = (try Self.shop(rig), try Self.shop(rig))
+      killer.unixSeconds -= lagSeconds
+      let id = text(try unnamed.create("cart", "USER", "ann"))
+      let handle = try #require(try unnamed.run("GET", id, "FULL")["handle"].text)
+      if isAdopted { try shop.run("GET", id) }
+      #expect(try killer.run("KILL", "ann", handle)["count"] == .integer(1))
+      #expect(try shop.run("GET", id).word == "nil")
+    }
+  }
+
+  @Test func anEarlierLogoutInTheNamespaceDoesNotBlockALaterLogin() async throws {
+    try await withSessions { rig, unnamed in
+      let shop = try Self.shop(rig)
+      try shop.run("LOGOUTALL", "ann")
+      let marker = shop.keys.logoutMarker(ofUser: bytes("__holdfast__:shop:ann"))
+      #expect(try shop.redis(bytes("EXPIRE"), marker, bytes(29 * 86_400)) == .integer(1))
+      #expect(try shop.run("GET", text(try unnamed.create("cart", "USER", "ann"))).word == "answer")
+    }
+  }
+
+  @Test func aDriversMarkerUserHasNoEvent() {
+    let events = RevocationEvents(SessionConfiguration())
+    #expect(events.concerns(events.user(bytes("ann"), sparing: []), .unnamed))
+    #expect(!events.concerns(events.user(bytes("holdfast-logout:1f"), sparing: []), .unnamed))
   }
 
   @Test func worksInKeyFormat1() async throws {

@@ -63,7 +63,7 @@ final class SessionRunner: WorkerComponent {
       if let clusterCalls, client.lane == nil {
         return clusterCalls.confirm(run, client, position, timeoutMilliseconds: timeout)
       }
-      run.appliedGeneration = route(client).view.generation
+      run.appliedGeneration = run.appliedGeneration ?? route(client).view.generation
       awaitReplica(client, position, timeoutMilliseconds: timeout)
     case .pause where context.drain.isActive && run.isKeyspaceScan: endScan(client, position, run)
     case .pause(let milliseconds):

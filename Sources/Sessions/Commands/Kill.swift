@@ -10,7 +10,9 @@ extension SessionContext {
     guard handle.count == 24, handle.allSatisfy(Hexadecimal.isDigit) else {
       return ImmediateReply(reply: Confirmation.reply(count: 0, isConfirmed: true))
     }
-    return SessionKill(self, user: user, nonce: nonce(&random), handle: handle)
+    return SessionKill(
+      self, user: user, counterpart: reader.request.counterpart(ofUser: user),
+      nonce: nonce(&random), handle: handle)
   }
 }
 
@@ -18,7 +20,9 @@ extension SessionContext {
 /// at a time. If the session was regenerated since it was listed, its current id is revoked.
 struct SessionKill: Procedure {
   var flow: Flow<Self>
-  private let user: [UInt8]
+  private var user: [UInt8]
+  /// Searched next, because the handle may be from the other side of the app's switch to a name.
+  private var counterpart: [UInt8]?
   private let nonce: [UInt8]
   private let handle: [UInt8]
   private var pages = 0
@@ -28,9 +32,12 @@ struct SessionKill: Procedure {
   private var hasTriedStrandedIndex = false
   private(set) var pendingRevocations: [PendingRevocation] = []
 
-  init(_ context: SessionContext, user: [UInt8], nonce: [UInt8], handle: [UInt8]) {
+  init(
+    _ context: SessionContext, user: [UInt8], counterpart: [UInt8]?, nonce: [UInt8], handle: [UInt8]
+  ) {
     flow = Flow(context)
     self.user = user
+    self.counterpart = counterpart
     self.nonce = nonce
     self.handle = handle
   }
@@ -111,6 +118,10 @@ struct SessionKill: Procedure {
 
   private mutating func finish() -> SessionStep {
     guard !isFound else { return confirmRevocation { $0.answer(isConfirmed: $1) } }
+    if let other = counterpart.take() {
+      user = other
+      return begin()
+    }
     return checkEviction { work, hasEvicted in
       work.confirmRevocation { $0.answer(isConfirmed: $1 && !hasEvicted) }
     }

@@ -23,8 +23,8 @@ extension SessionContext {
         except = SessionID(try reader.value(of: option)).map { target($0, reader) }
       }
     }
-    let former = reader.request.adoptionCutoffMilliseconds.map { _ in
-      Namespace.unnamed.stored(user: reader.request.namespace.user(stored: user))
+    let former = reader.request.adoptionCutoffMilliseconds.flatMap { cutoff in
+      reader.request.counterpart(ofUser: user).map { ($0, cutoff) }
     }
     return UserLogout(
       self, user: user, formerUser: former, nonce: nonce(&random), except: except, spared: spared)
@@ -40,8 +40,8 @@ struct UserLogout: Procedure {
 
   var flow: Flow<Self>
   let user: [UInt8]
-  /// During adoption, the same user without a name, whose attached keys are deleted too.
-  private let formerUser: [UInt8]?
+  /// During adoption, the same user without a name, whose earlier attached keys are deleted too.
+  private let formerUser: (stored: [UInt8], cutoffMilliseconds: Int64)?
   private let nonce: [UInt8]
   private var except: SessionTarget?
   /// The index entry of the attached key to keep.
@@ -56,7 +56,7 @@ struct UserLogout: Procedure {
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
-    _ context: SessionContext, user: [UInt8], formerUser: [UInt8]?, nonce: [UInt8],
+    _ context: SessionContext, user: [UInt8], formerUser: ([UInt8], Int64)?, nonce: [UInt8],
     except: SessionTarget?,
     spared: [UInt8]
   ) {
@@ -149,7 +149,9 @@ struct UserLogout: Procedure {
         work.countLeft { work in
           work.detach(work.user, sparing: work.spared) { work in
             guard let former = work.formerUser else { return work.detachFromIndex(after: page) }
-            return work.detach(former, sparing: work.spared) { $0.detachFromIndex(after: page) }
+            return work.detach(
+              former.stored, sparing: work.spared, before: former.cutoffMilliseconds
+            ) { $0.detachFromIndex(after: page) }
           }
         }
       }

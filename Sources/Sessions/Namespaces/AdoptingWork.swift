@@ -17,7 +17,10 @@ extension SessionContext {
     var later = try ArgumentReader(reader.command, next, clientDatabase: reader.clientDatabase)
     later.packed = reader.packed
     let named = try self.work(for: reader.command, &later, &random)
-    early.overlap = (try adopting(named, later, &random) ?? named, cutoff)
+    // Before the switch, only a logout starts an adoption, for the session that it spares.
+    let adopting = AdoptingWork(
+      named, self, cutoffMilliseconds: named.target == nil ? cutoff : 0, nonce: nonce(&random))
+    early.overlap = (adopting ?? named, cutoff)
     return early
   }
 }

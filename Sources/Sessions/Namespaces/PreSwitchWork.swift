@@ -86,10 +86,13 @@ struct PreSwitchWork: WorkSequence {
   /// If a failover loses a revocation, another host may adopt the session before the retry.
   var pendingRevocations: [PendingRevocation] {
     let ofCopies = unnamed.pendingRevocations.map { revocation in
-      PendingRevocation(
+      var copy = PendingRevocation(
         members: revocation.members.compactMap { IndexEntry(member: $0).stored }
           .map { IndexMember.session(namespace.stored(unnamed: $0)) },
         delayMilliseconds: revocation.delayMilliseconds, hasPlainIDs: revocation.hasPlainIDs)
+      let user = revocation.epoch?.user ?? revocation.user
+      if !user.isEmpty { copy.user = namespace.stored(user: Namespace.unnamed.user(stored: user)) }
+      return copy
     }
     return unnamed.pendingRevocations + ofCopies.filter(\.isRetryable)
       + (named?.pendingRevocations ?? [])

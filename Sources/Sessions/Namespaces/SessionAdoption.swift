@@ -11,12 +11,15 @@ struct SessionAdoption: Procedure {
   static let changed = SessionReply.value(.boolean(true))
   private static let unchanged = SessionReply.value(.boolean(false))
 
+  private static let marginMilliseconds: Int64 = 1000
+
   /// The result of ``AdoptionScript/claim``. Times use Redis' clock.
   private struct Original: Sendable {
     let nowMilliseconds: Int64
     let expiryMilliseconds: Int64
     let absoluteMilliseconds: Int64
     let user: [UInt8]?
+    let loginAgeMilliseconds: Int64
     /// The unnamed user's epochs in which the session is live.
     let epochs: [[UInt8]]
     /// The arguments for ``AdoptionScript/write``, without the user's fields.
@@ -29,6 +32,7 @@ struct SessionAdoption: Procedure {
       else { return nil }
       (nowMilliseconds, absoluteMilliseconds) = (now, absolute)
       expiryMilliseconds = ttl < 0 ? absolute : now.addingClamped(ttl)
+      loginAgeMilliseconds = now - (fields["login"]?.clampedInteger ?? 0)
       user = fields["user"]?.bulk
       epochs = ["epoch", "coming"].compactMap { fields[$0]?.bulk }.filter { !$0.isEmpty }
       let lock: [UInt8] = lockTTL > 0 ? answer.bytes(3) ?? [] : []
@@ -50,6 +54,7 @@ struct SessionAdoption: Procedure {
   private let nonce: [UInt8]
   /// This host has a pending revocation of the original.
   private var isRevoked = false
+  private var claimedMilliseconds: Int64 = 0
 
   init(_ new: SessionTarget, _ context: SessionContext, cutoffMilliseconds: Int64, nonce: [UInt8]) {
     flow = Flow(context)
@@ -68,10 +73,11 @@ struct SessionAdoption: Procedure {
 
   /// Starts with a read, so that an expired cookie does not wait while writes are paused.
   mutating func begin() -> SessionStep {
-    let fields = [bytes("created"), bytes("gone")]
+    let fields = [bytes("created"), bytes("gone"), bytes("adopter")]
     return send([.command("HMGET", movable: [keys.session(old.stored)], fields)]) { work, replies in
-      guard let found = replies[0].elements, found.count == 2 else { return .unexpected }
-      guard let created = found[0].clampedInteger, created < work.cutoffMilliseconds,
+      guard let found = replies[0].elements, found.count == 3 else { return .unexpected }
+      let isClaimed = found[2].bulk == work.new.namespace.name
+      guard let created = found[0].clampedInteger, isClaimed || created < work.cutoffMilliseconds,
         !work.isRevoked
       else {
         return .reply(
@@ -87,6 +93,7 @@ struct SessionAdoption: Procedure {
     let events = [old.namespace, new.namespace].map {
       context.events.session(old.member, .regenerated, in: $0)
     }
+    claimedMilliseconds = flow.nowMilliseconds
     let arguments = [new.namespace.name] + events
     return runWithEpochs {
       RedisCall(AdoptionScript.claim, names, $0.arguments + arguments, .background)
@@ -104,17 +111,26 @@ struct SessionAdoption: Procedure {
     let life = original.absoluteMilliseconds - original.nowMilliseconds
     return ensureEpoch(of: user, candidate: nonce, lifeMilliseconds: life, isUrgent: true) {
       work, epoch in
-      let marker = RedisCall.command("EXISTS", [work.keys.logoutMarker(ofUser: user)])
+      let marker = RedisCall.command("PTTL", [work.keys.logoutMarker(ofUser: user)])
       return work.readEpochs(of: unnamedUser, along: [marker]) { work, found in
         let isLive = original.epochs.contains(work.flow.epochs.ofUser ?? [])
         work.flow.epochs = Epochs(user: user, ofUser: epoch, global: work.flow.epochs.global)
-        guard isLive, found == [.integer(0)], !work.context.pendingEpochs.hasLogout(of: user) else {
+        guard isLive, !work.isLoggedOut(original, markerTTL: found[0]),
+          !work.context.pendingEpochs.hasLogout(of: user)
+        else {
           return work.retire(original)
         }
         let entry = work.context.reserving(work.new.stored, of: user, lifeMilliseconds: bytes(life))
         return work.send([entry.optional]) { work, _ in work.write(original, owner: (user, epoch)) }
       }
     }
+  }
+
+  /// Whether the namespace's last logout followed the login. Ages need no common clock.
+  private func isLoggedOut(_ original: Original, markerTTL: RESPValue) -> Bool {
+    guard let ttl = markerTTL.clampedInteger, ttl >= 0 else { return markerTTL != .integer(-2) }
+    let loginAge = original.loginAgeMilliseconds + flow.nowMilliseconds - claimedMilliseconds
+    return SessionKeys.markerMilliseconds - ttl <= loginAge + Self.marginMilliseconds
   }
 
   private mutating func write(_ original: Original, owner: (user: [UInt8], epoch: [UInt8])?)
@@ -136,7 +152,9 @@ struct SessionAdoption: Procedure {
       user: user, stored: new.stored, absoluteMilliseconds: original.absoluteMilliseconds,
       nonce: nonce)
     addition.effect = .background
-    return addToIndex(addition, behind: [activation]) { work, _ in work.retire(original) }
+    // The alias lets `SESSION.KILL` accept a handle that was listed before the switch.
+    let alias = context.renaming(old.stored, to: new.stored, of: user)
+    return addToIndex(addition, behind: [activation, alias]) { work, _ in work.retire(original) }
   }
 
   /// Waits for replicas first, because later revocations rely on the copy and its index entry.

@@ -53,6 +53,13 @@ package struct SessionRequest {
     return request
   }
 
+  /// The same stored user on the other side of the switch, while sessions can be on both.
+  func counterpart(ofUser stored: [UInt8]) -> [UInt8]? {
+    let other: Namespace? =
+      adoptionCutoffMilliseconds != nil ? .unnamed : isSwitchImminent ? selector?.namespace : nil
+    return other?.stored(user: namespace.user(stored: stored))
+  }
+
   package static func isWrapper(_ name: UnsafeRawBufferPointer) -> Bool {
     wrapperName.withUTF8Buffer { name.isKeyword(UnsafeRawBufferPointer($0)) }
   }

@@ -30,6 +30,8 @@ enum AdoptionScript {
     """
     local call, key = redis.call, KEYS[1]
     if (tonumber(call('HGET', key, 'created')) or 0) > tonumber(ARGV[1]) then
+      -- After an HDEL, Redis allows the rest at maxmemory.
+      call('HDEL', key, 'created')
       call('HSET', key, 'created', ARGV[1])
     end
     return {'OK'}

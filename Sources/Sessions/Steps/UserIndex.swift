@@ -336,8 +336,11 @@ extension Procedure {
   }
 
   /// Deletes a user's attached keys, except `spared`. Epochs do not apply to them.
+  ///
+  /// - Parameter end: Keys that were attached from this time on are kept.
   mutating func detach(
-    _ user: [UInt8], sparing spared: [UInt8] = [], from bound: [UInt8] = bytes("-inf"),
+    _ user: [UInt8], sparing spared: [UInt8] = [], before end: Int64? = nil,
+    from bound: [UInt8] = bytes("-inf"),
     pages: Int = 0, then next: @escaping Next
   ) -> SessionStep {
     let index = keys.attached(toUser: user)
@@ -345,10 +348,12 @@ extension Procedure {
       let nextBound = answer.bytes(1)
       let proceed: Next = { work in
         guard let nextBound, pages < Self.pagesMax else { return next(&work) }
-        return work.detach(user, sparing: spared, from: nextBound, pages: pages + 1, then: next)
+        return work.detach(
+          user, sparing: spared, before: end, from: nextBound, pages: pages + 1, then: next)
       }
       let entries = IndexEntry.all(in: answer[0]).filter {
         $0.attached != nil && $0.member != spared
+          && RESPValue.bulk($0.score).clampedInteger ?? 0 < end ?? .max
       }
       guard !entries.isEmpty else { return proceed(&work) }
       let revocation = Revocation(user: user, index: index, reason: .logout, nonce: bytes(0))

@@ -94,14 +94,16 @@ def revoke_all(user: object, except_id: str | None) -> Operation[Revocation]:
 def revoke_own(user: object, except_id: str | None, labels: Sequence[str]) -> Operation[Revocation]:
     """Like `revoke_all`, but spares sessions with another app's label, where the same id can mean another user."""
     own = yield from _own_handles(user, labels)
+    results: list[Revocation] = []
     if own is not None:
-        yield from revoke_all(app_logouts.marker_user(labels[0], user_id(user)), None)
+        marker = yield from revoke_all(app_logouts.marker_user(labels[0], user_id(user)), None)
+        results.append(Revocation(0, marker.state))
         # A session may have been adopted before the marker existed.
         own = yield from _own_handles(user, labels)
     if own is None:
         return (yield from revoke_all(user, except_id))
     kept = (yield from get_from_any_address(except_id, "NOTOUCH", "FULL")) if except_id else None
-    kept_handle, results = text(fields(kept)[11]) if kept else None, []
+    kept_handle = text(fields(kept)[11]) if kept else None
     for handle in own:
         if handle != kept_handle:
             results.append((yield from revoke(user, handle)))

@@ -12,7 +12,7 @@ module Holdfast
         @client = client
       end
 
-      def record(user) = @client.log_out_all(marker_user(user))
+      def record(user) = Revocation.new(0, @client.log_out_all(marker_user(user)).state)
 
       # Yields the user under whom to adopt the id. With a revoked marker user, the daemon refuses as after any logout.
       def guard(id, user)

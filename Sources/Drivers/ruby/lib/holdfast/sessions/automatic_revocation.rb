@@ -14,16 +14,18 @@ module Holdfast
 
       def revoke(user)
         if own_handles(user)
-          AppLogouts.new(@client).record(user)
+          marker = AppLogouts.new(@client).record(user)
           # A session may have been adopted before the marker existed.
           handles = own_handles(user)
         end
         return @client.log_out_all(user, except: @kept&.id_for(user)) unless handles
 
-        Revocation.sum((handles - [@kept&.handle_for(user)]).map { |handle| @client.kill(user, handle) })
+        Revocation.sum([marker, *kill(user, handles)])
       end
 
       private
+
+      def kill(user, handles) = (handles - [@kept&.handle_for(user)]).map { |handle| @client.kill(user, handle) }
 
       # Returns nil unless the user is known to have a session of another app.
       def own_handles(user)
