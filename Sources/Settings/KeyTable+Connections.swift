@@ -208,7 +208,7 @@ extension KeyTable {
     Field(
       "blockingPerWorker", \.proxy.blockingMax, .integer(0...16_384), unit: "connections",
       "Maximum dedicated connections for blocking commands and subscriptions. With 0, they count "
-        + "toward `pool.leasedPerWorker`. The default is 0 if that is set.",
+        + "toward `pool.leasedPerWorker`. Defaults to 0 if you set that limit.",
       details: "Allow one for each subscriber and for each idle job worker."),
     Field(
       "checkIdleMilliseconds", \.proxy.checkIdleMilliseconds, .milliseconds(100...600_000),

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+import Gateway
+import Proxy
 
 extension Settings {
   /// The file that is read when no other file is named, if it exists.
@@ -41,7 +43,7 @@ extension Settings {
     reader.read(environment: environment)
     reader.read(flags: flags)
     reader.applyImplied()
-    // A limit that was set by itself applies to all dedicated connections.
+    // If only the older limit is set, it applies to all dedicated connections.
     if reader.source(of: "pool.leasedPerShard") != .unset,
       reader.source(of: "pool.blockingPerWorker") == .unset
     {

@@ -62,7 +62,7 @@ import Testing
     (
       "postponed",
       {
-        $0.began(at: 0); $0.postponed()
+        $0.began(at: 0); $0.postponed(from: 0, at: 0)
       }
     ),
   ]

@@ -42,6 +42,8 @@ final class Simulation {
       // Every command is to have its one reply.
       $0.areLostPopsClosed = false
       $0.cluster = isCluster ? ClusterOptions(foldsDatabases: false) : nil
+      if seed % 4 == 0 { $0.blockingMax = 3 }
+      if seed % 5 == 0 { $0.durability = .replicated(.all, timeoutMilliseconds: 60_000) }
       $0.usesFastPaths = usesFastPaths
     }
     rig.replyLog = []

@@ -169,6 +169,8 @@ public final class Client {
   var awaitedGroup: LinkGroupKey?
   /// The generation that received its last write; 0 if it has written nothing.
   var writeGeneration: UInt64 = 0
+  /// The position after its last write other than a message.
+  var writesEnd: UInt64 = 0
   /// The command whose reply was due when its connection broke, and may have caused that.
   @Rare var suspect: (position: UInt64, generation: UInt64, suspicion: Int)?
 

@@ -29,8 +29,8 @@ extension ClusterRouter {
         upstream: upstream, configuration: configuration, nowMilliseconds: now)
     }
     inner.hasOwnDurability = true
-    // A link is not ready until it has killed its stale connections. All lanes keep the same link,
-    // so none of the client's lanes can overtake a command that such a connection still holds.
+    // A link is not ready until it has killed its stale connections, so lanes on the same link
+    // cannot overtake a command that one still holds. For write links, see `noteStaleLinks`.
     inner.linkChoice = client.linkChoice
     let lane = Lane(key, client: inner, owner: client.id, limits: configuration.replyLimits)
     inner.clusterRole = .lane(lane)

@@ -13,8 +13,8 @@ final class Lane {
     case calls
     /// Keyspace notifications.
     case listener
-    /// Commands for all masters, at one that owns no slot. They never wait for its replicas: it has
-    /// no slot for the ``Barrier``'s key, and may be about to join or leave the cluster.
+    /// Commands for all masters, at one that owns no slot. They never wait for its replicas: it may
+    /// have no slot for the ``Barrier``'s key, or be about to join or leave the cluster.
     case slotlessMaster
   }
 

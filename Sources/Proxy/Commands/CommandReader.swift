@@ -189,7 +189,7 @@ struct CommandReader {
       isRewritten
       ? .settling
       : index.map { table.replayClass(of: $0, arguments: arguments) }
-        ?? (modules.isRepeatable(arguments) ? .read : .once)
+        ?? (modules.isRead(arguments) ? .read : .once)
     return Unanswered(
       client: client, replay: replay, isWrite: isWrite(index, arguments), wasSent: wasSent,
       keys: keys,

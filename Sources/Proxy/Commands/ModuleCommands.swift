@@ -7,6 +7,11 @@ final class ModuleCommands {
   private static let nameBytesMax = 64
   /// Other commands are asked about again, because their module may have been loaded since.
   private static let recheckInterval: Milliseconds = 60_000
+  /// The search module also flags commands as read-only that change a cursor or an index.
+  private static let searchReads = [
+    "FT.AGGREGATE", "FT.EXPLAIN", "FT.HYBRID", "FT.INFO", "FT.SEARCH", "FT.SPELLCHECK", "FT.SUGGET",
+    "FT.TAGVALS",
+  ]
 
   private var reads: Set<[UInt8]> = []
   private var others: Set<[UInt8]> = []
@@ -14,11 +19,6 @@ final class ModuleCommands {
 
   func isRead(_ arguments: RequestArguments) -> Bool {
     !reads.isEmpty && Self.name(arguments).map(reads.contains) == true
-  }
-
-  /// RediSearch flags its cursors as read-only, but a retry would skip a page.
-  func isRepeatable(_ arguments: RequestArguments) -> Bool {
-    isRead(arguments) && !arguments.matches(0, "FT.CURSOR")
   }
 
   /// Returns the command's name if the master should be asked about it.
@@ -33,7 +33,10 @@ final class ModuleCommands {
   func classify(_ name: [UInt8], flags: [String]) {
     let isRead =
       flags.contains("readonly") && !flags.contains("write") && !flags.contains("may_replicate")
-    if isRead { reads.insert(name) } else { others.insert(name) }
+    let isTrusted =
+      !name.starts(with: "FT.".utf8)
+      || Self.searchReads.contains(String(decoding: name, as: UTF8.self))
+    if isRead, isTrusted { reads.insert(name) } else { others.insert(name) }
   }
 
   private static func name(_ arguments: RequestArguments) -> [UInt8]? {

@@ -14,6 +14,9 @@ extension DedicatedCommands {
     let route = index.map { reader.route(of: $0, table.facts($0), arguments, configuration) }
     if route == .local(.reset) || route == .local(.quit) {
       context.finish(client)
+    } else if client.pinned.transaction == .postponed, route == .pinnedOnly(.exec) {
+      // For the client, any reply to `EXEC` ends the transaction.
+      client.pinned.ended()
     } else if client.pinned.transaction != .none {
       client.pinned.rejectedInTransaction()
     } else if client.pinned.rejected.multi == nil, let route {

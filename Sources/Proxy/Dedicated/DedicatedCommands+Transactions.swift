@@ -66,6 +66,9 @@ extension DedicatedCommands {
     }
     let commands = client.pinned.queuedCommands.all
     client.pinned.began(at: client.order.issued)
+    for command in commands {
+      reader.withArguments(command) { upstream.scriptLoader.loadAhead(of: $0, on: link) }
+    }
     if client.isAsking { upstream.sendAsking(for: client, on: link) }
     upstream.dedicatedLinks.setUp(link, client, ["MULTI"])
     for command in commands {

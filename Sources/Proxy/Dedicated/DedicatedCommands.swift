@@ -50,10 +50,7 @@ struct DedicatedCommands: WorkerComponent {
     case .none: break
     }
     guard let link = client.dedicatedLink.flatMap({ links[$0] }) else { return missingLink() }
-    guard route(client).maySend(reader.effect(of: index, arguments), of: client) else {
-      return route(client).awaitWrites(client)
-    }
-    if reader.isWrite(index, arguments) { route(client).noteWrite(client) }
+    if let result = route(client).admit(client, index, arguments) { return result }
     if client.pinned.stream != .none,
       let result = handleWhileSubscribed(client, link, index, arguments, frame)
     {

@@ -304,7 +304,7 @@ extension Pinned {
     switch transaction {
     case .none: if isWatching { watch = .broken }
     case .open:
-      transaction = .failed(isWatchBroken: isWatching)
+      transaction = .failed(isWatchBroken: isWatching || rejected.watch != nil)
       watch = .none
     case .ending, .postponed, .failed: if isWatching { watch = .none }
     }

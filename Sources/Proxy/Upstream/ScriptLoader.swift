@@ -43,7 +43,7 @@ struct ScriptLoader: UpstreamComponent {
     return .wait(.retry)
   }
 
-  /// Loads the script of a command that is about to be sent on a shared link.
+  /// Loads the script of a command that is about to be sent on this link.
   func loadAhead(of call: RequestArguments, on link: Link) {
     guard let digest = missingScript(of: call), let command = loadCommand(of: digest) else {
       return
@@ -51,7 +51,7 @@ struct ScriptLoader: UpstreamComponent {
     load(digest, by: command, on: link)
   }
 
-  /// Sends `SCRIPT LOAD` on a shared link, unless it is already in flight there.
+  /// Sends `SCRIPT LOAD` on a link, unless it is already in flight there.
   func load(_ digest: ScriptDigest, by command: [UInt8], on link: Link) {
     guard !upstream.scriptLoads.isLoading(digest, on: link.id) else { return }
     upstream.scriptLoads.sent(digest, on: link.id, number: link.queue.countAtEnd)

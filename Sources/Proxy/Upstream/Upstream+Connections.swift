@@ -57,6 +57,8 @@ extension Upstream {
   /// together with the dedicated ones. On a new master, the unneeded ones are opened gradually.
   func makeSpares() {
     guard view.isServing else { return }
+    lacksDescriptors =
+      pool.dedicated[.blocking] >= configuration.leasesMax && context.host.lacksDescriptors()
     let needed = neededSpareCount
     let size = pool.poolSize(of: sparesMax, at: now)
     while !context.drain.isActive,
@@ -64,12 +66,11 @@ extension Upstream {
     { connect(pool.make(.spare, for: self)) }
   }
 
-  /// File descriptors are reserved only for the budget of short uses.
+  /// At most one budget's worth of spares connects at a time, which the reserved descriptors cover.
   private var mayAddSpare: Bool {
-    let count = pool.spareCount + pool.dedicated.total
-    return count < configuration.leasesMax
-      || count < configuration.leasesMax + configuration.blockingMax
-        && pool.spareCount < configuration.leasesMax && !context.host.lacksDescriptors()
+    pool.spareCount < configuration.leasesMax
+      && pool.spareCount + pool.dedicated.total < configuration.leasesMax
+        + configuration.blockingMax
   }
 
   private var neededSpareCount: Int {
@@ -77,7 +78,9 @@ extension Upstream {
     return max(waiting, min(1, sparesMax))
   }
 
-  func admits(_ claim: DedicatedClaim) -> Bool { pool.dedicated.admits(claim, configuration) }
+  func admits(_ claim: DedicatedClaim) -> Bool {
+    pool.dedicated.admits(claim, configuration) && !(lacksDescriptors && claim.budget == .blocking)
+  }
 
   /// Every host connects to every shard of a cluster, so spares are opened only once they are used.
   private var sparesMax: Int {

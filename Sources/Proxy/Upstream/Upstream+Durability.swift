@@ -103,7 +103,8 @@ extension Upstream {
   }
 
   /// Backpressure cannot stop replies that are already on their way. Before they reach an output
-  /// limit, which would close a connection and lose their data, the largest holder's waits end.
+  /// limit, which would close a connection and lose their data, the held replies of the client with
+  /// the most bytes expire early.
   private func limitHeld(for client: Client) {
     var largest = client.usage.heldBytes > configuration.outputBytesPerClientMax / 2 ? client : nil
     if context.budget.heldBytes > configuration.outputBytesMax / 4 * 3 {

@@ -51,6 +51,27 @@ extension Upstream {
     sendVerdict(.write, of: client) == .send || sendVerdict(effect(), of: client) == .send
   }
 
+  /// Makes a command wait if it may not be sent. Otherwise, records a write and returns nil.
+  @inline(__always) func admit(
+    _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments
+  ) -> Disposition? {
+    guard maySend(reader.effect(of: index, arguments), of: client) else {
+      return awaitWrites(client)
+    }
+    guard reader.isWrite(index, arguments) else { return nil }
+    let isMessage = index.map { table.facts($0).rule == .publish } ?? false
+    // Redis publishes even while it rejects writes, which then cannot be retried in order. Waiting
+    // for their replies costs a round trip, so a pipeline waits only once.
+    if isMessage, !client.hasAwaitedWrites,
+      client.order.answered < min(client.writesEnd, client.order.issued)
+    {
+      client.hasAwaitedWrites = true
+      return .wait(.settle)
+    }
+    noteWrite(client, isMessage: isMessage)
+    return nil
+  }
+
   func effect(ofNext call: RedisCall, in run: SessionRun) -> Effect {
     let effect = Effect(of: call, in: run)
     return run.origin.writtenMaster.map { $0 == (id, view.generation) } == true

@@ -23,7 +23,7 @@ extension Upstream {
   }
 
   /// Adds a round to a write link's unsent commands. Returns false if they must stay unsent until
-  /// the current round ends, because Redis would not read them before.
+  /// the current round ends, because `WAIT` blocks the connection until then.
   @inline(never) func prepareFlush(of link: Link) -> Bool {
     if held.barrier.link == link.id { return !link.wasFlushed }
     let upcoming = link.upcomingReplicas.take().map {
@@ -33,6 +33,18 @@ extension Upstream {
       startRound(for: count, upcoming: upcoming, on: link)
     }
     return true
+  }
+
+  /// Sends the writes that have waited for a round to end.
+  func writeLinkReceived(_ byteCount: Int, on link: Link) {
+    held.received(byteCount, on: link.id)
+    guard link.queue.unsentBytes > 0, held.barrier.link != link.id else { return }
+    let isPaused = !view.isServing || held.conditions.sendVerdict(.write, .async) != .send
+    guard isPaused, link.queue.sentOffset == link.queue.firstOffset else {
+      return context.outbox.queue(link)
+    }
+    // A failover has begun meanwhile. Closing the link defers them like any unsent command.
+    closeLink(link, event: nil)
   }
 
   /// A cluster's client has several lanes. With write links they no longer share one link, so all

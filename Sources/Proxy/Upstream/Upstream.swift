@@ -48,6 +48,8 @@ final class Upstream: WorkerComponent {
   var pool: LinkPool
   /// See ``noteStaleLinks()``.
   var awaitsKill = false
+  /// Whether the remaining file descriptors are reserved, among other things for short uses.
+  var lacksDescriptors = false
   /// Whether a write waits for ``HeldMemory``.
   var awaitsMemory = false
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
@@ -201,7 +203,8 @@ final class Upstream: WorkerComponent {
   }
 
   /// Called before a client's write is sent.
-  func noteWrite(_ client: Client) {
+  func noteWrite(_ client: Client, isMessage: Bool = false) {
+    if !isMessage { client.writesEnd = client.order.issued + 1 }
     client.writeGeneration = view.generation
     if client.durability.isReplicated { held.memory.writeSent() }
     if stall.noteWrite(at: now) { requestFreshView() }
@@ -231,10 +234,7 @@ final class Upstream: WorkerComponent {
   /// Does the work that is needed only once per batch of replies. Inlining it into the worker makes
   /// the compiler copy `held`.
   @inline(never) func batchDelivered(on link: Link, byteCount: Int) {
-    if link.isForWrites {
-      held.received(byteCount, on: link.id)
-      if link.queue.unsentBytes > 0, held.barrier.link != link.id { context.outbox.queue(link) }
-    }
+    if link.isForWrites { writeLinkReceived(byteCount, on: link) }
     if !link.isReady { retries.retrySuspects(link) }
     if link.deferred.hasDueCommand { retries.resendAfterBatch(link) }
     resumeIfMemoryIsFree()

@@ -256,11 +256,7 @@ extension Worker {
     switch reader.route(of: index, facts, arguments, configuration) {
     case .pass:
       if facts.isWrite {
-        guard upstream.maySend(reader.effect(of: index, arguments), of: client) else {
-          return upstream.awaitWrites(client)
-        }
-        if upstream.errorHandler.mustAwaitWrites(client, before: facts) { return .wait(.settle) }
-        upstream.noteWrite(client)
+        if let result = upstream.admit(client, index, arguments) { return result }
       } else if !context.budget.largeReads.isEmpty {
         if context.budget.largeReads.breaksConnection(frame, database: client.database, at: now) {
           return dedicated.pin(client, index, arguments, frame)
@@ -326,10 +322,8 @@ extension Worker {
       context.finish(client)
       return .done
     }
-    let effect = reader.effect(of: nil, arguments)
-    guard upstream.maySend(effect, of: client) else { return upstream.awaitWrites(client) }
-    context.meter.currentClass = effect == .read ? .read : .write
-    if effect != .read { upstream.noteWrite(client) }
+    if let result = upstream.admit(client, nil, arguments) { return result }
+    context.meter.currentClass = reader.isWrite(nil, arguments) ? .write : .read
     return forward(client, frame, .client, to: upstream)
   }
 

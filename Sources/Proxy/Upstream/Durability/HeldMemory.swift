@@ -28,5 +28,8 @@ struct HeldMemory {
   mutating func remove(_ replyBytes: Int) { byteCount -= replyBytes }
 
   /// Gradually forgets the writes that fail, block or change nothing.
-  mutating func tick() { dueCount /= 2 }
+  mutating func tick() {
+    dueCount /= 2
+    if byteCount == 0 { recentReplyBytes /= 2 }
+  }
 }

@@ -9,7 +9,7 @@ struct ReplicaGate {
   /// Without waiting writes, a closed gate is checked this often.
   private static let idleProbeMilliseconds: Int64 = 1000
 
-  /// A shortage of this length closes the gate, however long writes in flight may wait.
+  /// The gate closes after a shortage of this length, even if the writes' timeout is longer.
   static let shortageMax: Milliseconds = 1000
 
   private(set) var isClosed = false

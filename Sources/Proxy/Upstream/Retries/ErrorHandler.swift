@@ -164,19 +164,6 @@ struct ErrorHandler: UpstreamComponent {
     return true
   }
 
-  /// Whether a message must wait for the replies to its client's earlier writes.
-  ///
-  /// Redis publishes even while it rejects writes, which then cannot be retried in order. The wait
-  /// costs a round trip, so a pipeline waits only once.
-  func mustAwaitWrites(_ client: Client, before command: CommandFacts) -> Bool {
-    guard command.rule == .publish, !client.hasAwaitedWrites, !client.order.isSettled else {
-      return false
-    }
-    client.hasAwaitedWrites =
-      client.link?.queue.entries.contains { $0.client == client.id && $0.traffic != .read } ?? false
-    return client.hasAwaitedWrites
-  }
-
   /// Repeats a read that followed a deferred command, so that it sees that command's write.
   func mustReadAgain(_ link: Link) -> Bool {
     guard let entry = link.queue.entries.first, entry.kind.hasPosition,

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+@testable import Proxy
+
+/// Both verdicts, for every combination of conditions.
+@Suite struct VerdictTests {
+  private static let inSync = WritePolicy.replicated(.inSync, timeoutMilliseconds: 100)
+
+  private static let all: [WriteConditions] = WriteConditions.Master.allCases.flatMap { master in
+    (0..<128).map { (bits: Int) in
+      func has(_ bit: Int) -> Bool { bits & (1 << bit) != 0 }
+      return WriteConditions(
+        generation: has(6) ? 1 : 0, master: master,
+        fence: has(0) ? .raised(covered: Instant(0)) : .none,
+        isViewStale: has(1), lacksReplicas: has(2), isMemoryFull: has(3), mayBeCutOff: has(4),
+        writeLease: has(5) ? .unconfirmed : .unlimited)
+    }
+  }
+
+  @Test(arguments: Effect.allCases) func aRequestWaitsOnlyForItsOwnReasons(_ effect: Effect) {
+    let reasons: [SendVerdict.Reason] =
+      switch effect {
+      case .read: []
+      case .background, .continuation: [.fence]
+      case .touch: [.fence, .memory]
+      case .comparison: [.replicas, .memory]
+      case .write, .blockingPop: [.fence, .replicas, .memory]
+      case .lock: [.confirmation, .fence, .replicas, .memory]
+      }
+    for policy in [.async, .replicated(.all, timeoutMilliseconds: 100), Self.inSync] {
+      for conditions in Self.all {
+        let isGated = conditions.lacksReplicas && policy == Self.inSync
+        let reason = reasons.first {
+          switch $0 {
+          case .confirmation: conditions.master != .confirmed
+          case .fence: conditions.isFenced
+          case .replicas: isGated
+          case .memory: conditions.isMemoryFull && policy != .async && !isGated
+          }
+        }
+        #expect(conditions.sendVerdict(effect, policy) == reason.map(SendVerdict.wait) ?? .send)
+      }
+    }
+  }
+
+  @Test(arguments: ReplyContent.allCases, [nil, false, true] as [Bool?])
+  func aReplyIsReleasedOnlyIfSafeAndEveryHoldEnds(_ content: ReplyContent, isOnReplicas: Bool?) {
+    let reply = ReplyFacts(
+      content: content, generation: 0, arrived: Instant(0),
+      replicas: isOnReplicas.map { _ in .inSync },
+      timeout: 100, failoverWait: 500, needsWriteLease: true,
+      progress: .init(reachedCount: 2, isOnPromotable: isOnReplicas ?? false))
+    for conditions in Self.all {
+      let (early, late) = (
+        conditions.replyVerdict(reply, at: Instant(99)),
+        conditions.replyVerdict(reply, at: Instant(500))
+      )
+      let isCurrent =
+        !conditions.isFenced && !conditions.isViewStale && conditions.writeLease == .unlimited
+      let isSafe = isCurrent && isOnReplicas ?? (conditions.master != .unverified)
+      switch (early, late) {
+      case (.release, .release): #expect(isSafe && conditions.generation == 0)
+      case (.retry(let fallback), .retry):
+        #expect(conditions.generation == 1 && fallback == (content == .data ? .reply : .uncertain))
+      case (.hold, .expire(let fallback)):
+        #expect(!isSafe && conditions.generation == 0)
+        #expect(content != (fallback == .reply ? .acknowledgement : .data))
+        #expect(fallback != (isOnReplicas == nil ? .unreplicated : .uncertain))
+      default: Issue.record("\(early), then \(late), for \(conditions)")
+      }
+    }
+  }
+}
