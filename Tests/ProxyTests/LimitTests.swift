@@ -17,7 +17,7 @@ private func words(_ replies: [String]) -> [String] {
     let client = rig.connect()
     let other = rig.connect()
     master.isFrozen = true
-    rig.push(client, Rig.bytes((0..<2_000).map { "ECHO.NOT \($0)" }))
+    rig.push(client, Rig.bytes((0..<2_000).map { "GET \($0)" }))
     rig.endIteration()
     #expect(rig.worker.context.budget.commands == 10)
     #expect(!client.isReading, "the rest stays with the kernel")

@@ -127,6 +127,8 @@ private func words(_ replies: [String]) -> [String] {
     let master = FakeMaster()
     let rig = Rig.serving(master, change)
     let client = rig.connect()
+    // The first use of an unknown command waits for its flags.
+    if commands == ["WHO.KNOWS a"] { rig.send(client, "WHO.KNOWS") }
     rig.push(client, Rig.bytes(commands))
     rig.endIteration()
     rig.shared(master)?.run(limit: executed)

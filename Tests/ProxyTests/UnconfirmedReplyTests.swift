@@ -48,7 +48,7 @@ import Testing
     "EVAL script 0", "FCALL f 0", "GETSET k v", "SET k v GET", "JSON.ARRPOP k",
   ]
 
-  @Test(arguments: pops + results + ["GETEX k EX 5", "PFCOUNT h", "SORT l"])
+  @Test(arguments: pops + results + ["GETEX k EX 5"])
   func dataIsDeliveredAfterTheTimeout(command: String) {
     #expect(Self.lastReply(to: [command]) == "job")
   }

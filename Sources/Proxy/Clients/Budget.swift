@@ -5,14 +5,14 @@ struct Budget {
   /// One client's part of the totals.
   struct Usage {
     fileprivate(set) var inFlightBytes = 0
-    /// The size of its held replies, and the position of the last one.
+    /// The size of its held replies, and the position after the last one.
     fileprivate(set) var heldBytes = 0
-    fileprivate(set) var lastHeldPosition: UInt64?
+    fileprivate(set) var heldEnd: UInt64 = 0
     fileprivate var laneCommands = 0
     fileprivate var countedInputBytes = 0
     fileprivate var countedOutputBytes = 0
     /// When the client began a large request that is still incomplete.
-    fileprivate var unfinishedSinceMilliseconds: Int64?
+    @Rare fileprivate var unfinishedSinceMilliseconds: Int64?
   }
 
   /// One link's part of the totals.
@@ -90,7 +90,7 @@ struct Budget {
     charge(client, item.command.count)
     heldBytes += item.reply.count
     client.usage.heldBytes += item.reply.count
-    client.usage.lastHeldPosition = max(client.usage.lastHeldPosition ?? 0, item.due.position)
+    client.usage.heldEnd = max(client.usage.heldEnd, item.due.position + 1)
     outputChanged(client)
   }
 

@@ -121,7 +121,7 @@ public final class Client {
   /// When a command that waits for ``Block/retry`` is handled again.
   var retryMilliseconds: Int64 = 0
   /// When large reads began to delay this client (``Block/throttle``).
-  var throttledMilliseconds: Int64?
+  @Rare var throttledMilliseconds: Int64?
   var isWritable = true
   var isOutputQueued = false
   var isReadPaused = false
@@ -166,7 +166,7 @@ public final class Client {
   /// The link of its unanswered session commands, if its last command was one.
   var sessionLink: Link?
   /// The group whose link its next command waits for; nil means its own group.
-  var awaitedGroup: LinkGroupKey?
+  @Rare var awaitedGroup: LinkGroupKey?
   /// The generation that received its last write; 0 if it has written nothing.
   var writeGeneration: UInt64 = 0
   /// The position after its last write other than a message.

@@ -64,7 +64,7 @@ extension DedicatedCommands {
       guard upstream.maySend(.background, of: client) else { return upstream.awaitWrites(client) }
       return pin(client, index, arguments, frame)
     }
-    let commands = client.pinned.queuedCommands.all
+    let commands = client.pinned.queuedCommands?.all ?? []
     client.pinned.began(at: client.order.issued)
     for command in commands {
       reader.withArguments(command) { upstream.scriptLoader.loadAhead(of: $0, on: link) }
@@ -86,7 +86,7 @@ extension DedicatedCommands {
   private func noteQueued(
     _ client: Client, _ index: CommandIndex?, _ arguments: RequestArguments, at position: UInt64?
   ) {
-    client.pinned.queuedCommands.append(arguments.frame, at: position)
+    client.pinned.queuedCommands?.append(arguments.frame, at: position)
     let isWrite = reader.isWrite(index, arguments)
     client.pinned.queued(isWrite: isWrite)
     guard client.durability.isReplicated || configuration.hostLoss != nil else { return }

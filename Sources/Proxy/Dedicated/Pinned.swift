@@ -66,7 +66,7 @@ struct Pinned {
   }
   /// What the reply to the last transaction carries. Tracked only if its wait can expire.
   var transactionContent = TransactionContent()
-  var queuedCommands = QueuedCommands()
+  private(set) var queuedCommands: QueuedCommands?
   /// The position of its transaction's first command.
   private var firstPosition: UInt64 = 0
   /// How many times commands were requeued since the connection's last reply.
@@ -78,10 +78,10 @@ struct Pinned {
   private(set) var stream = Stream.none
   private(set) var blocking: Blocking?
   /// The position and timeout of a blocking command that was requeued.
-  private var blockedAgain: (position: UInt64, untilMilliseconds: Int64)?
+  @Rare private var blockedAgain: (position: UInt64, untilMilliseconds: Int64)?
   var subscriptions = Subscriptions()
   /// The deadline for moving the subscriptions to a new connection, if theirs was lost.
-  var moveDeadlineMilliseconds: Int64?
+  @Rare var moveDeadlineMilliseconds: Int64?
   /// Redis' transient error from the last attempt to prepare a connection.
   @Rare var setupRefusal: String?
 
@@ -135,14 +135,14 @@ struct Pinned {
   /// Whether the transaction can restart if Redis rejects the command at this position.
   func mayPostpone(at position: UInt64) -> Bool {
     (isOpen || isEnding) && !isPoisoned && !isTracking && stream == .none && isQueued(at: position)
-      && queuedCommands.hasAll(before: position)
+      && queuedCommands?.hasAll(before: position) == true
   }
 
   /// Redis cannot restart a transaction and keep its watch, so the keys count as changed. The
   /// transaction still waits for Redis to accept it, or the app would retry in a busy loop.
   mutating func postponed(from position: UInt64, at now: Int64) {
     transaction = .postponed
-    queuedCommands.removeAll(from: position)
+    queuedCommands?.removeAll(from: position)
     if isWatching { rejected.watch = RejectedState.Failure(cause: .noMaster, milliseconds: now) }
     watch = .none
   }
@@ -180,7 +180,7 @@ struct Pinned {
   mutating func ended() {
     transaction = .none
     watch = .none
-    queuedCommands = QueuedCommands()
+    queuedCommands = nil
     rejected.multi = nil
     rejected.watch = nil
   }

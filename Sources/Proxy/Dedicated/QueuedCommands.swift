@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The commands of an open transaction, so that it can restart on another connection.
-struct QueuedCommands {
+final class QueuedCommands {
   private static let bytesMax = 256 << 10
 
   /// A position is nil once the client has the command's `QUEUED` from an earlier connection.
@@ -10,17 +10,17 @@ struct QueuedCommands {
   /// The position of the first command that was not kept, because of its size or an error.
   private var firstMissing = UInt64.max
 
-  mutating func append(_ command: UnsafeRawBufferPointer, at position: UInt64?) {
+  func append(_ command: UnsafeRawBufferPointer, at position: UInt64?) {
     byteCount += command.count
     if let position, byteCount > Self.bytesMax { return omit(at: position) }
     commands.append((position, Array(command)))
   }
 
-  mutating func omit(at position: UInt64) { firstMissing = min(firstMissing, position) }
+  func omit(at position: UInt64) { firstMissing = min(firstMissing, position) }
 
   func hasAll(before position: UInt64) -> Bool { position <= firstMissing }
 
-  mutating func removeAll(from position: UInt64) {
+  func removeAll(from position: UInt64) {
     commands.removeAll { $0.position.map { $0 >= position } ?? false }
   }
 

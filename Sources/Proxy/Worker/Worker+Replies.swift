@@ -198,7 +198,7 @@ extension Worker {
     if client.dedicatedLink == link.id {
       // Redis will abort a transaction with a rejected command, so `EXEC` has nothing to wait for.
       if client.pinned.isQueued(at: due.position), reply.first == UInt8(ascii: "-") {
-        client.pinned.queuedCommands.omit(at: due.position)
+        client.pinned.queuedCommands?.omit(at: due.position)
         if ServerReply.isTransient(reply) { client.pinned.refusedOne() }
       }
       client.pinned.answered()

@@ -76,7 +76,7 @@ extension WorkerContext {
     let isKept =
       !client.order.isSettled
       && client.order.append(
-        message: reply, behind: client.usage.lastHeldPosition)
+        message: reply, behind: client.usage.heldEnd > 0 ? client.usage.heldEnd - 1 : nil)
     if !isKept {
       outbox.provideBuffer(to: client)
       client.output.append(contentsOf: reply)

@@ -38,14 +38,13 @@ struct KnownIssue {
     case (.restartWithSlowLoad, _):
       Self(
         cause: "Writes wait until a restarted master and then its replicas have loaded the data",
-        marks: [.rule(.longPause), .error("NOMASTER"), .error("UNREPLICATED")]
-          + (mode == .sentinel ? [.error("NOSCRIPT")] : []),
+        marks: [.rule(.longPause), .error("NOMASTER")],
         intermittent: timeouts + [.error("NOSCRIPT")])
     case (.crashAndRestartWithOlderData, _):
       Self(
         cause: "A restarted master is used although its replicas have newer data",
         marks: mode == .cluster
-          ? rules(.longPause, .lostWrite, .lostSession)
+          ? rules(.longPause, .lostWrite, .lostSession, .revivedSession)
           : rules(.lostWrite, .lostSession, .revivedSession, .lostLock, .lostJob),
         intermittent: rules(
           .longPause, .lostSession, .revivedSession, .lostLock, .lostJob, .repeatedJob))
@@ -53,11 +52,13 @@ struct KnownIssue {
       Self(cause: "A master does not hand over before it saves", intermittent: timeouts)
     case (.reboot, .cluster): Self(cause: "Writes wait for the replicas on a rebooting host")
     case (.rollingReboot, .sentinel):
-      Self(cause: "The third failover in ten minutes is left to Sentinel")
+      Self(
+        cause: "The third failover in ten minutes is left to Sentinel", marks: [],
+        intermittent: rules(.longPause))
     case (.rollingReboot, .cluster):
       Self(
         cause: "Two masters end up on one host",
-        marks: [.rule(.longPause), .error("UNREPLICATED")], intermittent: timeouts)
+        intermittent: timeouts)
     case (.failoverThenStop, .sentinel):
       Self(cause: "Replicas are repointed only in Holdfast's own failovers", intermittent: timeouts)
     case (.replicaRestart, _), (.replicaJoin, .sentinel):
@@ -65,11 +66,11 @@ struct KnownIssue {
     case (.fullDisk, .sentinel):
       Self(
         cause: "MISCONF does not cause a fast failover",
-        marks: [.rule(.longPause), .error("MISCONF")])
+        intermittent: [.error("MISCONF")])
     case (.fullDisk, .cluster):
       Self(
         cause: "MISCONF does not cause a failover",
-        marks: [.rule(.longPause), .error("UNREPLICATED")], intermittent: [.error("MISCONF")])
+        intermittent: [.error("MISCONF"), .error("UNREPLICATED")])
     default: nil
     }
   }
