@@ -272,8 +272,9 @@ public struct NodeIdentity: Hashable, Sendable {
   package var replicas: [ConnectedReplica] = []
   /// For a master, the offset of the first byte that it can still send in a partial resync.
   package var backlogOffset: UInt64 = 0
-  /// For a replica with `replica-announced no`, its priority.
-  package var unannouncedPriority: Int?
+  /// For a replica, `replica-priority` and `replica-announced`.
+  package var priority = 100
+  package var isAnnounced = true
   /// Its uptime when the probe's connection was opened, in milliseconds.
   package var uptimeMilliseconds: Int64 = 0
   /// For a master that replaced another process at the same address, the data it started with.
@@ -310,4 +311,7 @@ public struct NodeIdentity: Hashable, Sendable {
 
   /// Whether the role is master.
   public var isMaster: Bool { role == "master" }
+
+  /// Whether it is a replica that is loading, synchronizing or unable to reach its master.
+  var isDetachedReplica: Bool { role == "slave" && !isLinkedToMaster }
 }

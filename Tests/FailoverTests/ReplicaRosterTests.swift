@@ -78,6 +78,43 @@ import Testing
     #expect(!isSet(of: diverged, .some(nil), only: member))
   }
 
+  /// Lets writes wait while `c` answers as `node`. The master lists `c` as loading a snapshot.
+  private func driver(_ replicas: [ReplicaRecord], awaiting node: NodeIdentity) -> Driver {
+    var driver = driver(replicas)
+    var master = NodeIdentity(role: "master", runID: "run-a")
+    master.replicas = [ConnectedReplica(address: c, offset: 0)]
+    (driver.nodes[Driver.a], driver.nodes[c]) = (.says(master), .says(node))
+    for _ in 0..<2 {
+      driver.pass(100)
+      driver.send(.linkReported(LinkReport(generation: driver.view.generation, request: .replicas)))
+    }
+    driver.pass(2000)
+    return driver
+  }
+
+  @Test(arguments: [true, false]) func aLoadingReplicaLeavesOnlyIfItWouldLose(isListed: Bool) {
+    let records = (isListed ? [b, c] : [b]).map { ReplicaRecord(address: $0, offset: 3) }
+    func isExempt(_ change: (inout NodeIdentity) -> Void) -> Bool {
+      var node = NodeIdentity(role: "slave", runID: "restarted", offset: 1)
+      change(&node)
+      let driver = driver(records, awaiting: node)
+      #expect(inSync(driver, [b: 10, c: 9])?.missing.count == 1, "it acknowledges again")
+      return inSync(driver, isListed ? [b: 10] : [b: 10, c: 0])?.missing == []
+    }
+    #expect(isExempt { _ in })
+    #expect(!isExempt { $0.priority = 10 })
+    #expect(!isExempt { $0.offset = 10 })
+    #expect(!isExempt { $0.role = "master" })
+    #expect(!isExempt { $0.isLinkedToMaster = true })
+  }
+
+  @Test func aLoadingReplicaStaysIfItsOldRecordWouldWin() {
+    let driver = driver(
+      [ReplicaRecord(address: b, offset: 3), ReplicaRecord(address: c, offset: 50)],
+      awaiting: NodeIdentity(role: "slave", runID: "restarted", offset: 1))
+    #expect(inSync(driver, [b: 10])?.missing.count == 1)
+  }
+
   @Test func theDefaultPriorityOfAnUnreachedNodeProvesNothing() {
     var member = ReplicaRecord(address: b, priority: 200)
     member.runID = "run-b"

@@ -28,6 +28,9 @@ package struct ConnectedReplica: Hashable, Sendable {
     offset = field("state=") == "online" ? UInt64(field("offset=")) ?? 0 : nil
   }
 
+  /// False until it has loaded its snapshot. While it loads, it is online with offset 0.
+  var hasAcknowledged: Bool { hasReached(1) }
+
   /// Whether it is replicating and has acknowledged this offset.
   func hasReached(_ target: UInt64) -> Bool { offset.map { $0 >= target } ?? false }
 }

@@ -26,13 +26,19 @@ package struct ReplicaRoster: Sendable, Equatable {
     var isLost = false
   }
 
+  /// What Sentinel would rank a replica by if it read the replica's `INFO` now.
+  struct Rank: Equatable {
+    var priority: Int
+    var offset: UInt64
+  }
+
   /// Which replicas may lack a write, provided that Sentinel would prefer one that has it.
   package enum Exemption: Sendable {
     /// None, except for a former master that has yet to become a replica.
     case none
     /// Those that are down or have no data.
     case down
-    /// Those, and the ones that are synchronizing or that the sentinels have recorded as behind.
+    /// Those, and the ones that are not replicating or that the sentinels have recorded as behind.
     case outOfSync
   }
 
@@ -58,6 +64,8 @@ package struct ReplicaRoster: Sendable, Equatable {
   /// After a planned failover, the previous master is not a replica yet.
   var isFormerMasterJoining: Bool
   var evidence: Evidence
+  /// The replicas that have reported a broken link to this host.
+  var detached: [NodeAddress: Rank] = [:]
 
   /// How many acknowledgements are likely to be enough. Only a hint for the first `WAIT`.
   package var expectedCount: Int {
@@ -132,15 +140,19 @@ package struct ReplicaRoster: Sendable, Equatable {
       !list.members.contains { $0.addresses.contains(replica.address) }
     }
     let unlistedHolders = unlisted.filter { $0.hasReached(offset) }
-    var missing = unlisted.filter { !$0.hasReached(offset) }.map {
-      Missing(name: "\($0.address)", isDown: false)
+    let holders =
+      (list.members.filter { $0.connection(among: online)?.hasReached(offset) == true }
+      + holdersUnderOtherNames(list, online, unlistedHolders)).filter { $0.priority > 0 }
+    var missing: [Missing] = []
+    for replica in unlisted where !replica.hasReached(offset) {
+      if exemption == .outOfSync, isDetached(replica.address, behind: holders, connected) {
+        continue
+      }
+      missing.append(Missing(name: "\(replica.address)", isDown: false))
     }
     if unlisted.count < list.unidentifiedCount {
       missing.append(Missing(name: "a replica with replica-announced no", isDown: false))
     }
-    let holders =
-      (list.members.filter { $0.connection(among: online)?.hasReached(offset) == true }
-      + holdersUnderOtherNames(list, online, unlistedHolders)).filter { $0.priority > 0 }
     for member in list.members where member.priority > 0 && !holders.contains(member) {
       if isExempt(member, exemption, holders: holders, connected) { continue }
       let name = member.addresses.first.map { "\($0)" } ?? ""
@@ -172,6 +184,27 @@ package struct ReplicaRoster: Sendable, Equatable {
       // No replica has the write, so the order does not matter. The caller decides if that will do.
       if holders.isEmpty { return !member.isLinked && connection?.offset == nil }
       return rivals.contains { member.isBehind($0, connected) }
+        || member.addresses.contains {
+          isDetached($0, recordedOffset: member.offset, behind: rivals, connected)
+        }
+    }
+  }
+
+  /// Whether a replica is not replicating, and loses to a holder once Sentinel has read that
+  /// holder's offset again. Sentinel's own failover does so after the crash. A forced one may not,
+  /// so every daemon compares the live offsets before it requests one (``FailoverConditions``).
+  private func isDetached(
+    _ replica: NodeAddress, recordedOffset: UInt64 = 0, behind holders: [Member],
+    _ connected: [ConnectedReplica]
+  ) -> Bool {
+    guard evidence == .current, let rank = detached[replica],
+      !connected.contains(where: { $0.address == replica && $0.hasAcknowledged })
+    else { return false }
+    return holders.contains { holder in
+      let offset = holder.connection(among: connected)?.offset ?? holder.offset
+      return rank.priority == 0
+        || !holder.isDown && holder.priority <= rank.priority
+          && max(recordedOffset, rank.offset) < offset
     }
   }
 

@@ -313,7 +313,9 @@ public struct MasterTracker: Tracker, MonitorTracker {
       if report.request == .confirmation { publisher.requestConfirmation(at: now, &effects) }
       guard report.request == .replicas else { return }
       sentinels.refreshReplicaLists(at: now, &effects)
-      for replica in input().replicasCheckedForSilence { effects.probe(replica) }
+      // Only the master knows a replica that has just joined.
+      if let master = view.address { effects.probe(master) }
+      for replica in input().awaitedReplicas { effects.probe(replica) }
     case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,
       .authenticationFailed, .tlsFailed:
       guard let generation = election.generation, report.generation == generation.number else {

@@ -65,6 +65,7 @@ struct Scheduler {
     ]
     let unlisted = input.sentinels.own.flatMap { $0.unlistedReplicas(of: input.generation) }
     return Set(involved.compactMap { $0 } + replicas + unlisted + input.unansweringReplicas)
+      .union(input.detachedReplicas.keys)
   }
 
   func probeInterval(_ address: NodeAddress, _ input: TrackerInput) -> Int64 {

@@ -208,9 +208,8 @@ extension NodeIdentity {
   private mutating func readReplica(_ info: RESPValue) {
     offset = info.infoField("slave_repl_offset").flatMap { UInt64($0) } ?? 0
     isLinkedToMaster = info.infoField("master_link_status") == "up"
-    if info.infoField("replica_announced") == "0" {
-      unannouncedPriority = info.infoField("slave_priority").flatMap { Int($0) }
-    }
+    isAnnounced = info.infoField("replica_announced") != "0"
+    priority = info.infoField("slave_priority").flatMap { Int($0) } ?? priority
     if let host = info.infoField("master_host"), let port = info.infoField("master_port") {
       master = NodeAddress(host: host, portText: port)
     }

@@ -61,7 +61,7 @@ struct KnownIssue {
         intermittent: timeouts)
     case (.failoverThenStop, .sentinel):
       Self(cause: "Replicas are repointed only in Holdfast's own failovers", intermittent: timeouts)
-    case (.replicaRestart, _), (.replicaJoin, .sentinel):
+    case (.replicaRestart, .cluster):
       Self(cause: "Writes wait for a replica that is loading")
     case (.fullDisk, .sentinel):
       Self(

@@ -47,6 +47,8 @@ struct NodeSet {
 
   var isAnySilent: Bool { records.values.contains { $0.silentSince != nil } }
 
+  var isAnyDetached: Bool { records.values.contains { $0.identity?.isDetachedReplica == true } }
+
   func result(of address: NodeAddress) -> NodeRecord.Result { records[address]?.result ?? .unknown }
 
   /// The node's identity, if it comes from a probe that was started at or after `since`.

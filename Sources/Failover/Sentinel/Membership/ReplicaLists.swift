@@ -28,8 +28,8 @@ struct ReplicaLists {
       guard let listed = sentinel.replicas else { return nil }
       // Only a node that reports `replica-announced no` itself is added.
       let unannounced = sentinel.unlistedReplicas(of: input.generation).compactMap { address in
-        input.nodes[address]?.identity?.unannouncedPriority.map {
-          ReplicaRecord(address: address, priority: $0)
+        input.nodes[address]?.identity.flatMap {
+          $0.isAnnounced ? nil : ReplicaRecord(address: address, priority: $0.priority)
         }
       }
       return List(

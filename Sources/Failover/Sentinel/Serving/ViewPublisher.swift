@@ -62,6 +62,7 @@ struct ViewPublisher {
       heardMilliseconds: acknowledgedAt)
     next.roster = replicas.roster
     next.roster?.markLost(input.lostReplicas)
+    next.roster?.detached = input.detachedReplicas
     if let roster = next.roster, let master = input.generation?.lastIdentity {
       next.availableReplicaCount = min(roster.availableCount, master.replicaCount)
     }
