@@ -60,6 +60,18 @@ import Testing
     #expect(!Self.isFailoverRequested(offsets: (1500, 1200)) { _ in Self.records((1300, 1400)) })
   }
 
+  @Test(arguments: [899, 900] as [UInt64])
+  func aRestartedReplicaMayWinOnceTheSentinelReconnects(recorded: UInt64) {
+    let restarted = NodeIdentity(role: "slave", runID: "restarted", offset: 1, replicationID: "new")
+    let isRequested = Self.isFailoverRequested(offsets: (1, 1500), firstReplica: .says(restarted)) {
+      _ in
+      var records = Self.records((recorded, 900))
+      records[0].flags = .disconnected
+      return records
+    }
+    #expect(isRequested == (recorded < 900))
+  }
+
   /// Any sentinel may be the one that a host asks.
   @Test(arguments: 1...3) func theRecordsOfEverySentinelCount(outdated: Int) {
     let isRequested = Self.isFailoverRequested(offsets: (1500, 1200)) { number in

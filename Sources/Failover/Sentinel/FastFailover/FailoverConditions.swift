@@ -120,9 +120,8 @@ struct FailoverConditions {
       guard let identity = input.nodes.identity(of: replica, since: since) else {
         return "replica \(replica) is unreachable"
       }
-      if !identity.isMaster, identity.replicationID == master.replicationID {
-        offsets[replica] = identity.offset
-      }
+      guard !identity.isMaster else { continue }
+      offsets[replica] = identity.replicationID == master.replicationID ? identity.offset : 0
     }
     // After a crash, the kernel still delivers both streams, so a difference means that a replica
     // lags. A busy host that is lost often leaves its last write on only one replica.

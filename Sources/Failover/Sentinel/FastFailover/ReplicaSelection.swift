@@ -62,19 +62,24 @@ struct ReplicaSelection {
   ///
   /// - Parameter offsets: What the reachable replicas have, now that the master is dead.
   func laggingChoice(offsets: [NodeAddress: UInt64]) -> NodeAddress? {
-    lists.lazy.compactMap { laggingChoice(among: Self.candidates(in: $0), offsets) }.first
+    lists.lazy.compactMap { laggingChoice(in: $0, offsets) }.first
   }
 
   private func laggingChoice(
-    among candidates: [ReplicaRecord], _ offsets: [NodeAddress: UInt64]
+    in list: [ReplicaRecord], _ offsets: [NodeAddress: UInt64]
   ) -> NodeAddress? {
+    let candidates = Self.candidates(in: list)
     guard let priority = candidates.first?.priority else { return nil }
     let rivals = lists.joined().filter { $0.priority > 0 && $0.priority <= priority }
     let highest = rivals.compactMap { offsets[$0.address] }.max() ?? 0
     // The selected replica ranks at least this high, whichever records are read again.
     let lowestWinning =
       candidates.filter { offsets[$0.address] == highest }.map { min($0.offset, highest) }.max()
-    return candidates.first { candidate in
+    // The sentinel may reconnect to a restarted replica, and then ranks it by its old record.
+    let returning = list.filter {
+      $0.flags == .disconnected && $0.priority == priority && offsets[$0.address] != nil
+    }
+    return (candidates + returning).first { candidate in
       let offset = offsets[candidate.address] ?? 0
       return offset < highest && max(offset, candidate.offset) >= lowestWinning ?? 0
     }?.address
