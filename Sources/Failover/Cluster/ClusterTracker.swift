@@ -346,7 +346,9 @@ package struct ClusterTracker: Sendable {
   ) {
     switch report {
     case .staleView(let index):
-      if table[index] != nil { scheduler.viewIsStale(shard: index) }
+      guard table[index] != nil else { return }
+      scheduler.viewIsStale(shard: index)
+      publishers[index].viewIsStale(at: now)
     case .confirmationWanted(let index):
       guard publishers.indices.contains(index) else { return }
       let input = ClusterInput(members: members, table: table, now: now)
@@ -381,6 +383,7 @@ package struct ClusterTracker: Sendable {
       if let shard = table[index], let master = members[shard.masterID] {
         publishers[index].update(
           shard, master: master, input, probes, configuration.whenImpossible, &notes)
+        publishers[index].askAboutAbsentReplicas(input, &probes)
       } else {
         publishers[index].vacate(reason: vacancy ?? "the shard has left the cluster")
       }

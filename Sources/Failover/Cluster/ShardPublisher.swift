@@ -23,6 +23,7 @@ struct ShardPublisher {
   private var confirmation = VoterConfirmation()
   private var impossibleSince: Int64?
   private var replicaChanges = ReplicaChanges()
+  private var absentReplicas = AbsentReplicas()
 
   mutating func stalled() { (isStalled, isNewlyPromoted) = (isStalled || view.isServing, false) }
 
@@ -30,6 +31,16 @@ struct ShardPublisher {
     guard confirmation.request(at: input.now) else { return }
     for voter in input.voters {
       probes.requestTopology(voter.address, spacing: VoterConfirmation.spacingMilliseconds)
+    }
+  }
+
+  mutating func viewIsStale(at now: Int64) { absentReplicas.reported(at: now) }
+
+  /// Asks the masters whether a replica that writes wait for was promoted.
+  func askAboutAbsentReplicas(_ input: ClusterInput, _ probes: inout ClusterProbes) {
+    guard view.isServing, absentReplicas.needsVotes else { return }
+    for voter in input.voters where probes.identity(of: voter) != nil {
+      probes.requestTopology(voter.address, spacing: AbsentReplicas.announcementMilliseconds)
     }
   }
 
@@ -56,7 +67,7 @@ struct ShardPublisher {
       view.isFormerMasterResponsive = isNewlyPromoted && isHealthy(masterID, input, probes)
       (masterID, view.address, view.runID) = (master.id, master.address, nil)
       view.generation += 1
-      confirmation = VoterConfirmation()
+      (confirmation, absentReplicas) = (VoterConfirmation(), AbsentReplicas())
     }
     confirmation.update(&view, at: input.now) { input.confirmingVotes(for: shard, probes) }
     view.runID = view.runID ?? runID
@@ -69,7 +80,10 @@ struct ShardPublisher {
     let hasFormerMaster = followers.contains(where: \.isMaster) || input.table.hasUnplacedNode
     view.replicaCount = max(
       followers.count { !$0.isMaster && $0.allowsFailover }, hasFormerMaster ? 1 : 0)
-    let replicas = ShardReplicas(of: master, followers, probes)
+    absentReplicas.update(master: master, followers, probes, at: input.now) {
+      input.confirmingVotes(for: shard, probes)
+    }
+    let replicas = ShardReplicas(of: master, followers, probes, absentReplicas)
     view.shardReplicas = replicas
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)

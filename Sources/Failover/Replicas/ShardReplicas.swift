@@ -13,20 +13,25 @@ struct ShardReplicas: Sendable, Equatable {
     var isDown: Bool
     /// It is a former master, or a replica that reports a broken link.
     var isDetached: Bool
+    /// It does not answer, and the masters have confirmed that it was not promoted.
+    var isLost = false
   }
 
   private let members: [Member]
   /// The master reports that the cluster is down, as it does without a majority of the masters.
   let isClusterDown: Bool
 
-  init(of master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes) {
+  init(
+    of master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes,
+    _ absent: AbsentReplicas
+  ) {
     isClusterDown = master.isClusterDown
     members = followers.map { follower in
       Member(
         address: follower.address, isPromotable: follower.allowsFailover,
         isDown: follower.isFailed || probes.result(at: follower.address) == .failed(.refused),
-        isDetached: follower.isMaster
-          || probes.identity(of: follower).map { !$0.isMaster && !$0.isLinkedToMaster } == true)
+        isDetached: follower.isMaster || probes.identity(of: follower).map(Self.isDetached) == true,
+        isLost: absent.isPromotionRuledOut(follower) && probes.failure(of: follower) != nil)
     }
   }
 
@@ -35,6 +40,11 @@ struct ShardReplicas: Sendable, Equatable {
     members = replicas.map {
       Member(address: $0, isPromotable: true, isDown: false, isDetached: false)
     }
+  }
+
+  /// Until a restarted replica has loaded its data, `INFO` shows a master without any history.
+  private static func isDetached(_ node: NodeIdentity) -> Bool {
+    node.isDetachedReplica || node.isMaster && node.offset == 0 && node.secondOffset < 0
   }
 
   /// How many replicas could be elected now, if they are connected to the master.
@@ -58,6 +68,7 @@ struct ShardReplicas: Sendable, Equatable {
     }
     let absent = members.filter { member in
       member.isPromotable && !member.isDown && !member.isDetached
+        && !(member.isLost && holderCount > 0)
         && !online.contains { $0.address == member.address }
     }
     // Waiting for the replicas that keep up also covers the failure of the first election.

@@ -50,7 +50,6 @@ struct KnownIssue {
           .longPause, .lostSession, .revivedSession, .lostLock, .lostJob, .repeatedJob))
     case (.stopWithSlowSave, _):
       Self(cause: "A master does not hand over before it saves", intermittent: timeouts)
-    case (.reboot, .cluster): Self(cause: "Writes wait for the replicas on a rebooting host")
     case (.rollingReboot, .sentinel):
       Self(
         cause: "The third failover in ten minutes is left to Sentinel", marks: [],
@@ -61,8 +60,6 @@ struct KnownIssue {
         intermittent: timeouts)
     case (.failoverThenStop, .sentinel):
       Self(cause: "Replicas are repointed only in Holdfast's own failovers", intermittent: timeouts)
-    case (.replicaRestart, .cluster):
-      Self(cause: "Writes wait for a replica that is loading")
     case (.fullDisk, .sentinel):
       Self(
         cause: "MISCONF does not cause a fast failover",
