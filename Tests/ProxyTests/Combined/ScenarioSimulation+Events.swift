@@ -14,9 +14,9 @@ extension ScenarioSimulation {
     case .replica: return (Array(replicas.prefix(1)), nil)
     case .allReplicas: return (replicas, nil)
     case .host:
-      let count = run.scenario.shardCount
-      let nodes = (0..<count).map { $0 + count * Scenario.Event.rank(onHost: round, inShard: $0) }
-      return (nodes, deployment.sentinel(onHost: round))
+      let (count, host) = (run.scenario.shardCount, firstHost + round)
+      let nodes = (0..<count).map { $0 + count * Scenario.Event.rank(onHost: host, inShard: $0) }
+      return (nodes, deployment.sentinel(onHost: host))
     }
   }
 

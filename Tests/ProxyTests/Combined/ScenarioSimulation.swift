@@ -20,6 +20,10 @@ final class ScenarioSimulation {
   /// What went wrong outside of the oracles.
   private(set) var problems: [String] = []
   let deployment: any SimulatedDeployment
+  /// Kills the first shard's master this long after the event begins.
+  var crashDelayMilliseconds: Int64?
+  /// The host that an event's first round applies to.
+  var firstHost = 0
   private var connections: [FakeClient] = []
   private var nextSend: [Int64] = []
   private var isSending = true
@@ -71,6 +75,7 @@ final class ScenarioSimulation {
         if case .kill = step { run.rounds[index].masterKilled = rig.now }
         perform(step, of: event, on: target)
       }
+      advance(within: Self.settleMillisecondsMax) { crashDelayMilliseconds == nil }
       settle()
     } else {
       inject(faults, inRound: index)
@@ -133,9 +138,18 @@ final class ScenarioSimulation {
   func advance(within milliseconds: Int64, until isDone: () -> Bool) {
     let end = rig.now + milliseconds
     while rig.now < end, !isDone() {
+      crashIfDue()
       deployment.step()
       for app in connections.indices { serve(app) }
     }
+  }
+
+  private func crashIfDue() {
+    guard let delay = crashDelayMilliseconds, let round = run.rounds.first,
+      rig.now >= round.start + delay
+    else { return }
+    crashDelayMilliseconds = nil
+    deployment.servers.kill(deployment.nodes(of: 0).master)
   }
 
   private func pauseMilliseconds(of role: AppTraffic.Role) -> Int64 {

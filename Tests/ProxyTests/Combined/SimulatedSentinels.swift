@@ -35,12 +35,18 @@ final class SimulatedSentinels: SimulatedDeployment {
   var isSettled: Bool {
     if model.now < leaderTimeoutEnd, model.tracker.view.isFenced { return false }
     guard let master = model.master, master.isResponsive, master.isMaster else { return false }
-    let replicas = nodes(of: 0).replicas.map { model.nodes[$0] }
+    let replicas = nodes(of: 0).replicas.map { model.nodes[$0] }.filter { !isOrphaned($0) }
     return replicas.allSatisfy { $0.master == master.port && $0.isInSync }
       && model.sentinels.allSatisfy { sentinel in
         guard sentinel.isAlive, !sentinel.isHostLost else { return true }
         return sentinel.step == nil && sentinel.named == master.port
       }
+  }
+
+  /// Whether a new replica's master died before any sentinel had discovered the replica.
+  private func isOrphaned(_ node: ModelNode) -> Bool {
+    node.master.map { !servers[$0].node.isAlive } == true
+      && !model.sentinels.contains { $0.knownNodes.contains { $0 === node } }
   }
 
   var areReplicasKnown: Bool {

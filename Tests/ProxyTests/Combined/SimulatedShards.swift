@@ -162,7 +162,8 @@ final class SimulatedShards: SimulatedDeployment {
   }
 
   private func best(of replicas: [Int]) -> Int? {
-    replicas.max { servers.nodes[$0].offset < servers.nodes[$1].offset }
+    replicas.first { servers.nodes[$0].isFavored }
+      ?? replicas.max { servers.nodes[$0].offset < servers.nodes[$1].offset }
   }
 
   private func isTimedOut(_ node: Int, plus delay: Int64 = 0) -> Bool {

@@ -27,6 +27,8 @@ final class ModelNode {
   var isHostLost = false
   var isLoading = false
   var isDiskFull = false
+  /// For controls: the servers promote it whatever it lacks, and the daemon cannot know that.
+  var isFavored = false
   private var history: String
   private var formerHistory = ""
   private var formerEnd = -1

@@ -312,6 +312,7 @@ final class ModelSentinel {
       return !belief.isDown && now - (belief.silentSince ?? now) < 5000
         && now - (belief.informedAt ?? .min / 2) < freshness
     }
+    if let favored = fit.first(where: \.isFavored) { return favored.port }
     return fit.max {
       (beliefs[$0.port]?.offset ?? 0, $1.port) < (beliefs[$1.port]?.offset ?? 0, $0.port)
     }?.port

@@ -25,7 +25,7 @@ package struct Scenario: Sendable, CustomStringConvertible {
     self.init(event, mode: mode, seed: seed, without: [])
   }
 
-  init(_ event: Event, mode: Mode, seed: UInt64, without omitted: [Feature]) {
+  package init(_ event: Event, mode: Mode, seed: UInt64, without omitted: [Feature]) {
     (self.seed, self.mode, self.event) = (seed, mode, event)
     settings = .recommended(for: mode, without: omitted)
     timers = .recommended(for: mode)

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import TestSupport
+import Testing
+
+@testable import Scenarios
+
+/// The master crashes while a replica is leaving the in-sync set, is out of it, or is rejoining.
+@Suite struct CrashSweepTests {
+  private static let modes: [Scenario.Mode] = [.sentinel, .cluster]
+  private static let events: [Scenario.Event] =
+    [.replicaRestart] + (TestRun.isLong ? [.replicaJoin, .replicaStall, .reboot] : [])
+  private static let lossRules: [Scenarios.Finding.Rule] = [
+    .lostWrite, .lostJob, .lostSession, .lostLock, .revivedSession, .wrongResult,
+  ]
+  /// A restarted replica has loaded its old data by the time that the servers fail over.
+  private static let whileLoadingMilliseconds: Int64 = 5000
+
+  private static var crashTimes: [Int64] {
+    guard TestRun.isLong else { return [whileLoadingMilliseconds] }
+    // Leaving the set, loading or away, resynchronizing, and rejoining.
+    return [30, 120, 300, 600, 1000, 2000, 5000, 8100, 8600, 9500, 12_000, 17_000]
+  }
+
+  @Test(arguments: modes, events) func losesNothing(mode: Scenario.Mode, event: Scenario.Event)
+    async
+  {
+    let times = Self.crashTimes
+    for seed in TestRun.seeds(1...UInt64(times.count)) {
+      let time = times[Int((seed &- 1) % UInt64(times.count))]
+      await Task.yield()
+      let simulation = ScenarioSimulation(Scenario(event, mode: mode, seed: seed))
+      #expect(losses(in: simulation, crashAt: time) == [], "crash at \(time) ms")
+    }
+  }
+
+  /// Leaving out a replica that a failover prefers is unsafe, and the sweep must detect that.
+  @Test(arguments: modes) func control(mode: Scenario.Mode) {
+    // A cluster's fast failover would choose the right replica itself.
+    let simulation = ScenarioSimulation(
+      Scenario(
+        .replicaRestart, mode: mode, seed: Scenario.firstEventSeed,
+        without: [.fastFailover, .hostLoss]))
+    for node in simulation.target(of: .replicaRestart, inRound: 0).nodes {
+      simulation.deployment.servers.nodes[node].isFavored = true
+    }
+    #expect(losses(in: simulation, crashAt: Self.whileLoadingMilliseconds) != [])
+  }
+
+  private func losses(in simulation: ScenarioSimulation, crashAt time: Int64) -> [String] {
+    // The second host has one of the first shard's replicas.
+    (simulation.firstHost, simulation.crashDelayMilliseconds) = (1, time)
+    simulation.runRounds()
+    #expect(simulation.problems == [], "crash at \(time) ms")
+    #expect(simulation.deployment.nodes(of: 0).master != 0, "crash at \(time) ms")
+    // Both faults together can outlast a logout's deadline. If the logout has left its tombstone
+    // despite the error, the session was revoked and not lost.
+    let logouts = simulation.run.exchanges.filter {
+      $0.kind == .logout && $0.effect == .notExecuted
+    }
+    let revoked: [String?] = logouts.map(\.command.key).filter {
+      simulation.deployment.value(of: $0)?.hasSuffix(":gone") == true
+    }
+    return simulation.run.findings.filter {
+      Self.lossRules.contains($0.rule) && !revoked.contains($0.exchange?.command.key)
+    }.map(\.text)
+  }
+}
