@@ -3,7 +3,8 @@
 // Whether the sentinels can perform a failover.
 extension Doctor {
   static let sentinelChecks: [Check] = [
-    sentinelCount, sentinelReach, forgotten, strangers, unheard, sentinelAnswers, sentinelMasters,
+    sentinelCount, sentinelReach, sentinelMargin, forgotten, strangers, unheard, sentinelAnswers,
+    sentinelMasters,
     otherProcess, sentinelSight, sentinelPeers, peersNotAsked, tilt, sentinelHosts, quorum,
     agreement, downAfter, fastFailoverMargin, retryTime, scripts,
   ]
@@ -82,6 +83,17 @@ extension Doctor {
           + "Start it, or fix the network. If it was removed, run SENTINEL RESET "
           + "\(facts.masterName ?? "") on the others, one at a time.")
     }
+  }
+
+  private static let sentinelMargin: Check = { facts in
+    let margin = SentinelMargin(
+      reachableCount: facts.reachableSentinels.count, knownCount: facts.sentinels.count)
+    guard let problem = margin.problem, let name = facts.masterName else { return [] }
+    return [
+      Finding(
+        .warning, "sentinels-no-spare", deployment, problem, SentinelMargin.advice(masterName: name)
+      )
+    ]
   }
 
   /// The daemon follows sentinels that move. Its settings do not.

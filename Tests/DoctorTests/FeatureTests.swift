@@ -125,6 +125,12 @@ struct FeatureTests {
     #expect(pause { ($0.masterName, $0.sentinels) = (nil, []) } == nil)
   }
 
+  @Test(arguments: [(3, 3, false), (3, 4, true), (3, 5, true), (4, 5, false), (2, 3, false)])
+  func deadSentinelsThatLeaveNoSpareGetAWarning(reachable: Int, known: Int, isWarned: Bool) {
+    let margin = SentinelMargin(reachableCount: reachable, knownCount: known)
+    #expect((margin.problem != nil) == isWarned)
+  }
+
   @Test func aPauseBeyondTheWaitIsMarked() {
     var facts = DeploymentFacts.healthy
     facts.isDurabilityReplicated = false

@@ -152,6 +152,27 @@ import Testing
     #expect(inSync(driver, [:])?.missing.isEmpty == false)
   }
 
+  /// Sentinels that went silent together may be on the other side of a partition.
+  @Test(arguments: [(4, true, true), (4, false, false), (5, true, false)])
+  func aReplacedSentinelDoesNotKeepALostReplicaInTheSet(known: Int, wasDead: Bool, isExempt: Bool) {
+    var driver = Driver()
+    func poll(_ numbers: ClosedRange<Int>, downFrom: Int, replica: InstanceFlags) {
+      for number in numbers {
+        let peers = (1...known).filter { $0 != number }.map {
+          PeerSentinel(
+            address: NodeAddress(host: "sentinel-\($0)", port: 26379), id: "id-\($0)",
+            flags: $0 >= downFrom ? .subjectivelyDown : [])
+        }
+        let replicas = [ReplicaRecord(address: b), ReplicaRecord(address: c, flags: replica)]
+        driver.poll(number, names: Driver.a, peers: peers, replicas: replicas)
+      }
+    }
+    poll(1...3, downFrom: wasDead ? 4 : .max, replica: [])
+    driver.lose(3)
+    poll(1...2, downFrom: 3, replica: .subjectivelyDown)
+    #expect(inSync(driver, [b: 10])?.missing.isEmpty == isExempt)
+  }
+
   @Test func priorityZeroNeitherCountsNorBlocks() {
     let replicas = [ReplicaRecord(address: b, priority: 0), ReplicaRecord(address: c)]
     #expect(missing(replicas, [b.host: 10]) == ["\(c)"])

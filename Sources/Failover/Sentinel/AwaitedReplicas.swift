@@ -32,7 +32,7 @@ extension TrackerInput {
   var lostReplicas: [NodeAddress] {
     unansweringReplicas.filter { replica in
       let since = nodes[replica]?.silentSince ?? .max
-      return votes.count { $0.receivedAt > since } >= sentinels.majority(votes)
+      return votes.count { $0.receivedAt > since } >= sentinels.witnessCount(votes)
     }
   }
 }

@@ -36,12 +36,15 @@ extension Snapshot {
       ])
   }
 
-  /// Settings that work now, but will make requests fail in a failover.
+  /// Conditions that are harmless now, but will make requests fail in a failover.
   private var warnings: [String] {
     let warning = serverTimeout?.warning(
       waitMilliseconds: settings.gateway.proxy.waitMilliseconds,
       masterName: settings.cluster.isEnabled ? nil : settings.sentinel.master)
-    return warning.map { [$0] } ?? []
+    let margin = SentinelMargin(
+      reachableCount: monitor.sentinelsReachable, knownCount: monitor.sentinelsKnown)
+    let advice = SentinelMargin.advice(masterName: settings.sentinel.master)
+    return [warning, margin.problem.map { "\($0). \(advice)" }].compactMap { $0 }
   }
 
   /// The fields about the master and waiting requests, which `status` and `top` share.

@@ -94,7 +94,9 @@ enum Announcement: Equatable {
     case ("+failover-end", _), ("+role-change", "slave"), ("-role-change", "slave"):
       self = .progress
     case ("+slave", _): self = .replicaAdded
-    case ("+sentinel", _), ("+sentinel-invalid-addr", _): self = .sentinelsChanged
+    case ("+sentinel", _), ("+sentinel-invalid-addr", _), ("+sdown", "sentinel"),
+      ("-sdown", "sentinel"):
+      self = .sentinelsChanged
     default: self = .other
     }
   }

@@ -45,7 +45,7 @@ struct ReplicaLists {
     unreachable =
       reachable.isEmpty
       ? [] : all.filter { !$0.sentinel.isReachable && $0.master == input.generation?.address }
-    majority = input.sentinels.majority(input.votes)
+    majority = input.sentinels.witnessCount(input.votes)
   }
 
   /// The longest list, and then the newest: a sentinel that was just started or reset knows no

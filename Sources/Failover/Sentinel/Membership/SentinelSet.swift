@@ -70,8 +70,28 @@ struct SentinelSet {
   /// How many sentinels a failover needs: the quorum for `o_down`, and a majority for the election.
   func neededCount(_ votes: Votes) -> Int { max(votes.median(\.quorum) ?? 1, majority(votes)) }
 
-  func majority(_ votes: Votes) -> Int {
-    max(knownIDs.count, (votes.median(\.otherSentinels) ?? 0) + 1) / 2 + 1
+  func majority(_ votes: Votes) -> Int { totalCount(votes) / 2 + 1 }
+
+  private func totalCount(_ votes: Votes) -> Int {
+    max(knownIDs.count, (votes.median(\.otherSentinels) ?? 0) + 1)
+  }
+
+  /// How many sentinels must answer to show that the others cannot be replacing the master.
+  ///
+  /// This is a majority of those that a majority has not marked as down, because Sentinel never
+  /// forgets a replaced peer. It is at least half of all, so the rest can never elect a leader.
+  func witnessCount(_ votes: Votes) -> Int {
+    let total = totalCount(votes)
+    var reporters: [String: Set<String?>] = [:]
+    for record in own {
+      for peer in record.peers ?? [] where peer.flags.contains(.subjectivelyDown) {
+        reporters[peer.id, default: []].insert(record.id)
+      }
+    }
+    let deadCount = reporters.count { id, reporters in
+      reporters.count * 2 > total && knownIDs.contains(id) && !aliveIDs.contains(id)
+    }
+    return max((total - deadCount) / 2 + 1, (total + 1) / 2)
   }
 
   /// Why too few sentinels are alive for a failover; nil if there are enough.
