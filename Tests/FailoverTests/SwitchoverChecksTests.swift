@@ -12,6 +12,20 @@ import Testing
 
   @Test(
     arguments: [
+      ([100, 100], 560), ([660, 400], 0), ([800, 800], 9860), ([10_050], 610), ([100, 5000], 0),
+      ([60_000], 0), ([], 0),
+    ] as [([Int64], Int64)])
+  func aSwitchoverStartsShortlyBeforeTheRecordsAreASecondOld(ages: [Int64], delay: Int64) {
+    let replicas = ages.map { age in
+      var replica = ReplicaRecord(address: Self.replica)
+      replica.infoAgeMilliseconds = age
+      return replica
+    }
+    #expect(SwitchoverTiming.delayMilliseconds(replicas: replicas, checkMilliseconds: 20) == delay)
+  }
+
+  @Test(
+    arguments: [
       (10_800_010, "10800 s ahead of the master's"), (-60_010, "60 s behind the master's"),
     ] as [(Int64, String)])
   func aReplicaWithAnotherTimeIsNamed(ahead: Int64, text: String) throws {

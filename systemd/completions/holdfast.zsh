@@ -386,6 +386,7 @@ _holdfast_switchover() {
     local -i ret=1
     local -ar arg_specs=(
         '--force[Switch even if a replica is lagging, which can lose writes.]'
+        '--now[Do not wait up to 10 s for the shortest pause.]'
         '--yes[Do not ask for confirmation.]'
         '--master[On a cluster, switch the shard that has this master.]:address:'
         '--slot[On a cluster, switch the shard that owns this hash slot.]:slot:'

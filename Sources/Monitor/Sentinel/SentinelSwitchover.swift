@@ -55,14 +55,32 @@ extension TopologyMonitor {
         reason: reasons.isEmpty ? "no sentinel is reachable" : reasons.joined(separator: "; ")))
   }
 
+  /// How long to wait before ``commandFailover()`` for the shortest pause. Asynchronous writes
+  /// resume at the promotion, so they gain nothing.
+  package func switchoverDelayMilliseconds() async -> Int64 {
+    let start = Self.nowMilliseconds
+    guard case .sentinels(_, let name) = configuration.mode, configuration.areWritesReplicated(),
+      let leader = status.sentinelsToCommand.first,
+      await switchoverObstacle(masterName: name) == nil
+    else { return 0 }
+    let replicas = await replicas(listedBy: leader.address, masterName: name)
+    return SwitchoverTiming.delayMilliseconds(
+      replicas: replicas, checkMilliseconds: Self.nowMilliseconds - start)
+  }
+
+  private func replicas(listedBy sentinel: NodeAddress, masterName: String) async -> [ReplicaRecord]
+  {
+    let dialer = Dialer(sentinel: sentinel, .operators, configuration, group)
+    let answer = try? await ask(dialer, [["SENTINEL", "REPLICAS", masterName]])
+    return ReplicaRecord.all(answer?.replies.first?.elements ?? [])
+  }
+
   /// Reads the sentinels' lists again, because the tracker's copies can be 20 s old. A server that
   /// does not answer does not block the switchover.
   private func switchoverObstacle(masterName: String) async -> String? {
     let status = status
     for sentinel in status.sentinels where sentinel.isReachable && !sentinel.isStranger {
-      let dialer = Dialer(sentinel: sentinel.address, .operators, configuration, group)
-      let answer = try? await ask(dialer, [["SENTINEL", "REPLICAS", masterName]])
-      let replicas = ReplicaRecord.all(answer?.replies.first?.elements ?? [])
+      let replicas = await replicas(listedBy: sentinel.address, masterName: masterName)
       if let problem = SwitchoverChecks.roleProblem(at: sentinel.address, replicas: replicas) {
         return problem
       }

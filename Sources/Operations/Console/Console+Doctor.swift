@@ -102,9 +102,12 @@ extension Console {
     ])
   }
 
-  /// `HOLDFAST.DRILL PLANNED`: starts a switchover.
+  /// `HOLDFAST.DRILL PLANNED` starts a switchover, and `HOLDFAST.DRILL DELAY` says when to.
   func drill(_ words: [String], askedBy asker: String) async -> RESPValue {
     if daemon.live.current.cluster.isEnabled { return await switchShard(words, askedBy: asker) }
+    if words.map({ $0.uppercased() }) == ["DELAY"] {
+      return .integer(await daemon.monitor.switchoverDelayMilliseconds())
+    }
     guard words.map({ $0.uppercased() }) == ["PLANNED"] else {
       return .error("ERR syntax: HOLDFAST.DRILL PLANNED")
     }

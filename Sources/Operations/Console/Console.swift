@@ -59,6 +59,7 @@ package struct Console: Sendable {
     "HOLDFAST.RELOAD -- Reload the configuration.",
     "HOLDFAST.METRICS -- Return the metrics in the Prometheus text format.",
     "HOLDFAST.DRILL PLANNED [master [LAGGING]] -- Start a real switchover. A cluster needs master.",
+    "HOLDFAST.DRILL DELAY -- Milliseconds until a Sentinel switchover would pause writes least.",
     "HOLDFAST.CLUSTER SEEDS|ACCEPT node-id -- Return the seeds' cluster, or switch to it.",
     "HOLDFAST.DURABILITY [mode] -- Get or set the durability of this connection's writes.",
     "HOLDFAST.HELP -- Print this help.",

@@ -31,14 +31,19 @@ struct Drill: ParsableCommand {
     let failover = PlannedFailover(try common.connect(timeoutSeconds: 60))
     if report { return format.print(failover: try failover.last(after: 0)) }
     let master = try failover.settledMaster()
-    if let lag = try PlannedFailover.replicaLag(common, format), !format.json {
-      show("Warning: \(lag)\n")
-    }
+    let lag = try PlannedFailover.replicaLag(common, format)
+    if let lag, !format.json { show("Warning: \(lag)\n") }
     if !yes { try PlannedFailover.confirm(master) }
     let (load, last) = try format.withProgress("Switching over under test traffic") { progress in
       var load = DrillLoad(connection: try common.connect(timeoutSeconds: 60, progress: progress))
       try load.step()
-      let ended = try failover.start(progress, wait: { try load.step() })
+      let ended = try failover.start(progress, isTimed: lag == nil) {
+        guard lag == nil else { return nil }
+        return try PlannedFailover.replicaLag(
+          on: try common.connect(timeoutSeconds: 60, progress: progress))
+      } wait: {
+        try load.step()
+      }
       progress?.step = "Checking that writes succeed again"
       try load.runUntilWritesFlow()
       // Waits are added to the report when they end, which can be after the failover has.

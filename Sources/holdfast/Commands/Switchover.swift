@@ -22,6 +22,7 @@ struct Switchover: ParsableCommand {
       """, aliases: ["failover"])
 
   @Flag(help: "Switch even if a replica is lagging, which can lose writes.") var force = false
+  @Flag(help: "Do not wait up to 10 s for the shortest pause.") var now = false
   @Flag(help: "Do not ask for confirmation.") var yes = false
   @Option(
     help: ArgumentHelp("On a cluster, switch the shard that has this master.", valueName: "address")
@@ -70,7 +71,7 @@ struct Switchover: ParsableCommand {
     }
     if !yes { try PlannedFailover.confirm(old) }
     let ended: RESPValue = try format.withProgress("Starting the switchover") { progress in
-      try failover.start(progress) {
+      try failover.start(progress, isTimed: !now && !force) {
         guard !force else { return nil }
         return try PlannedFailover.replicaLag(
           on: try common.connect(timeoutSeconds: 60, progress: progress))
@@ -97,6 +98,8 @@ struct PlannedFailover {
   private static let replicaSecondsMax: Int64 = 20
   /// Sentinel reads roles every 10 s: once or twice to demote a former master, and once afterward.
   private static let settleSecondsMax: Int64 = 35
+  private static let delayMillisecondsMax: Int64 = 10_000
+  private static let correctionMilliseconds: Int64 = 500
 
   private static let behind =
     "A test write did not reach every promotable replica within 2 s. Promoting a lagging replica "
@@ -161,7 +164,7 @@ struct PlannedFailover {
     }
   }
 
-  fileprivate static func replicaLag(on connection: DaemonConnection) throws -> String? {
+  static func replicaLag(on connection: DaemonConnection) throws -> String? {
     _ = try connection.ask([
       "HOLDFAST.DURABILITY", "REPLICATED", "REPLICAS", "ALL", "TIMEOUT", "2000",
     ])
@@ -191,11 +194,20 @@ struct PlannedFailover {
 
   /// Starts the failover and returns its final report. Calls `wait` between polls.
   ///
-  /// - Parameter currentLag: Repeats the caller's lag check if the start is delayed.
+  /// - Parameters:
+  ///   - isTimed: Whether to wait for the shortest pause. Sentinel then selects by offsets that are
+  ///     almost a second old, so no replica may lag.
+  ///   - currentLag: Repeats the caller's lag check if the start is delayed.
   func start(
-    _ progress: Progress?, currentLag: () throws -> String? = { nil }, wait: () throws -> Void
+    _ progress: Progress?, isTimed: Bool, currentLag: () throws -> String?, wait: () throws -> Void
   ) throws -> RESPValue {
     let before = try latestNumber()
+    if isTimed {
+      try waitForShortestPause(progress, wait) {
+        guard let lag = try recheck(after: before, currentLag) else { return }
+        throw Failure("\(lag) Nothing was changed.")
+      }
+    }
     try request(after: before, progress, currentLag)
     progress?.step = "Waiting for Sentinel to promote a replica"
     _ = try poll(last: 1, after: before, seconds: Self.secondsMax, progress, wait) { report in
@@ -205,6 +217,44 @@ struct PlannedFailover {
       return report.text("outcome") != "underway"
     }
     return try self.last(after: before)
+  }
+
+  /// Ends any wait with `check`. Sentinel's timer is imprecise, so the daemon is asked again
+  /// shortly before the moment. A daemon that does not know the command causes no wait.
+  private func waitForShortestPause(
+    _ progress: Progress?, _ wait: () throws -> Void, check: () throws -> Void
+  ) throws {
+    func delay(atMost limit: Int64) throws -> Int64 {
+      let delay = try connection.command(["HOLDFAST.DRILL", "DELAY"]).integerValue ?? 0
+      return (0...limit).contains(delay) ? delay : 0
+    }
+    func pass(_ milliseconds: Int64) throws {
+      let end = HostClock.uptimeMilliseconds + milliseconds
+      while HostClock.uptimeMilliseconds < end {
+        try wait()
+        progress?.refresh()
+      }
+    }
+    let estimate = try delay(atMost: Self.delayMillisecondsMax)
+    guard estimate > 0 else { return }
+    progress?.step = "Waiting up to 10 s for the moment with the shortest pause"
+    try pass(estimate - Self.correctionMilliseconds)
+    // This first run measures how long the last one will take.
+    let start = HostClock.uptimeMilliseconds
+    try check()
+    let duration = HostClock.uptimeMilliseconds - start
+    try pass(try delay(atMost: 2 * Self.correctionMilliseconds) - duration)
+    try check()
+  }
+
+  /// Repeats the checks after a wait, and returns the replicas' lag.
+  private func recheck(after earlier: Int64, _ currentLag: () throws -> String?) throws -> String? {
+    let lag = try currentLag()
+    _ = try settledMaster()
+    guard try latestNumber() == earlier else {
+      throw Failure("Another failover or an outage has begun. Check 'holdfast failovers'.")
+    }
+    return lag
   }
 
   /// Requests the failover. Waits while the sentinels have not caught up with the previous one.
@@ -227,11 +277,7 @@ struct PlannedFailover {
       progress?.refresh()
       sleep(1)
       // The earlier checks are outdated, and the previous master may be in a full resync.
-      lag = try currentLag()
-      _ = try settledMaster()
-      guard try latestNumber() == earlier else {
-        throw Failure("Another failover or an outage has begun. Check 'holdfast failovers'.")
-      }
+      lag = try recheck(after: earlier, currentLag)
     }
   }
 

@@ -56,7 +56,7 @@ final class FaultInjector: Sendable {
     case .resetConnections: _ = try? await master.query(["CLIENT", "KILL", "TYPE", "normal"])
     case .switchover:
       let shard = servers.cluster == nil ? [] : ["--master", "\(master.endpoint)"]
-      let arguments = ["switchover", "--yes", "--socket", daemon.socketPath] + shard
+      let arguments = ["switchover", "--yes", "--now", "--socket", daemon.socketPath] + shard
       try await asOperator {
         _ = try? await runProgram(Program.find("holdfast"), arguments, in: TestDirectory())
       }

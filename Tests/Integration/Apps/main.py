@@ -98,7 +98,7 @@ class Run:
     def switch_over(self):
         deployment = self.deployment
         program = os.path.join(os.path.dirname(topology.holdfastd_program()), "holdfast")
-        command = [program, "switchover", "--yes", "--socket", self.apps[0].deployment.socket]
+        command = [program, "switchover", "--yes", "--now", "--socket", self.apps[0].deployment.socket]
         if self.is_cluster:
             deployment.gather_sessions("*:")
             command += ["--master", f"{topology.HOST}:{deployment.shards[0].master}"]
