@@ -188,10 +188,11 @@ public struct MasterTracker: Tracker, MonitorTracker {
     for (address, urgently) in effects.probes { nodes.requestProbe(address, urgently: urgently) }
     let watched = Scheduler.watchedNodes(input(), fastFailover.replicasToProbe(input()))
     for address in watched where nodes[address] == nil { nodes.requestProbe(address) }
+    let snapshot = input()
     for address in nodes.sortedAddresses {
-      let interval = watched.contains(address) ? scheduler.probeInterval(address, input()) : nil
-      let isForeign = input().isForeign(address)
-      nodes.probeIfDue(address, interval: interval, isForeign: isForeign, now, &effects)
+      let interval = watched.contains(address) ? scheduler.probeInterval(address, snapshot) : nil
+      nodes.probeIfDue(
+        address, interval: interval, isForeign: snapshot.isForeign(address), now, &effects)
     }
     sentinels.markPolled(scheduler.pollDueSentinels(input(), &effects), at: now)
   }

@@ -68,7 +68,8 @@ struct NodeSet {
   /// - Parameter interval: The time between regular probes. If nil, the node is forgotten once no
   ///   probe is requested or in flight.
   mutating func probeIfDue(
-    _ address: NodeAddress, interval: Int64?, isForeign: Bool = false, _ now: Int64,
+    _ address: NodeAddress, interval: Int64?, isForeign: @autoclosure () -> Bool = false,
+    _ now: Int64,
     _ effects: inout Effects
   ) {
     guard var node = records[address], node.probe == .idle else { return }
@@ -80,7 +81,7 @@ struct NodeSet {
     }
     (node.probe, node.request, node.probedAt) = (.inFlight, .none, now)
     records[address] = node
-    effects.append(.probe(address, isForeign: isForeign))
+    effects.append(.probe(address, isForeign: isForeign()))
   }
 
   /// Returns the updated record, or nil if the result does not count.
