@@ -24,17 +24,21 @@ extension Upstream {
     return facts
   }
 
-  /// Whether the replies to this client's writes need not be held or recorded now.
-  @inline(__always) func releasesWrites(of client: Client) -> Bool {
+  /// Whether the replies to such writes need not be held or recorded now.
+  @inline(__always) func releasesWrites(under policy: WritePolicy) -> Bool {
     held.conditions.master != .provisional
-      && held.conditions.replyVerdict(replyFacts(.write, client.durability), at: Instant(now))
+      && held.conditions.replyVerdict(replyFacts(.write, policy), at: Instant(now))
         == .release
+  }
+
+  @inline(__always) var mayHoldWrites: Bool {
+    held.replicatedClients > 0 || !releasesWrites(under: .async)
   }
 
   /// Returns the command that is being answered, if its reply may have to be held or recorded.
   func writeOfFirst(_ link: Link) -> [UInt8]? {
     guard let entry = link.queue.entries.first, entry.traffic != .read,
-      let client = clients[entry.client], !releasesWrites(of: client)
+      let client = clients[entry.client], !releasesWrites(under: client.durability)
     else { return nil }
     let mayAcknowledge =
       switch entry.kind {

@@ -102,7 +102,7 @@ extension Worker {
       link.deferred.isEmpty, let entry = link.queue.firstIfSent,
       entry.kind == .client, entry.tries == 0, !entry.isSilent,
       let client = clients[entry.client],
-      entry.traffic == .read || upstream.releasesWrites(of: client),
+      entry.traffic == .read || upstream.releasesWrites(under: client.durability),
       entry.position + UInt64(entry.answered) == client.order.answered
     else { return nil }
     let left = entry.count - entry.answered

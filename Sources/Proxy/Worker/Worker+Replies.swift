@@ -85,7 +85,8 @@ extension Worker {
       return
     }
     guard let kind = link.queue.firstKind else { return upstream.closeLink(link, event: .closed) }
-    let write = isRefused || kind == .lead ? nil : upstream.writeOfFirst(link)
+    let write =
+      isRefused || kind == .lead || !upstream.mayHoldWrites ? nil : upstream.writeOfFirst(link)
     if isRefused, !upstream.reauthenticator.isAuthReplyDue(link),
       upstream.errorHandler.interceptError(link, reply) || endRefusedRetry(link, reply)
         || hideRedirect(link, reply)
