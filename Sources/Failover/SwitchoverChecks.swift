@@ -38,6 +38,16 @@ package enum SwitchoverChecks {
       + "\(lead > 0 ? "early" : "late"); synchronize the clocks"
   }
 
+  /// In-sync writes do not wait for a replica whose link is down, but Sentinel could still select
+  /// it by an older record.
+  ///
+  /// - Parameter linkStatus: The replica's own, current `master_link_status`.
+  package static func linkProblem(of replica: ReplicaRecord, linkStatus: String?) -> String? {
+    guard replica.isLinkedToMaster, linkStatus == "down" else { return nil }
+    return
+      "Sentinel has not yet seen that \(replica.address) stopped replicating; \(transientSuffix)"
+  }
+
   /// - Parameter replicas: The sentinel's current reply to `SENTINEL REPLICAS`.
   package static func roleProblem(at sentinel: NodeAddress, replicas: [ReplicaRecord]) -> String? {
     // A node that is down keeps its last role.

@@ -152,13 +152,14 @@ import Testing
     #expect(inSync(driver, [:])?.missing.isEmpty == false)
   }
 
-  /// Sentinels that went silent together may be on the other side of a partition.
+  /// Sentinels that went silent together may be on the other side of a partition. The third
+  /// sentinel started after the dead ones had died.
   @Test(arguments: [(4, true, true), (4, false, false), (5, true, false)])
   func aReplacedSentinelDoesNotKeepALostReplicaInTheSet(known: Int, wasDead: Bool, isExempt: Bool) {
     var driver = Driver()
     func poll(_ numbers: ClosedRange<Int>, downFrom: Int, replica: InstanceFlags) {
       for number in numbers {
-        let peers = (1...known).filter { $0 != number }.map {
+        let peers = (1...(number == 3 && wasDead ? 3 : known)).filter { $0 != number }.map {
           PeerSentinel(
             address: NodeAddress(host: "sentinel-\($0)", port: 26379), id: "id-\($0)",
             flags: $0 >= downFrom ? .subjectivelyDown : [])

@@ -55,4 +55,12 @@ import Testing
       at: TrackerDriver.sentinels[0], replicas: [ReplicaRecord(address: Self.replica), former])
     #expect((problem != nil) == isObstacle)
   }
+
+  @Test(arguments: [true, false], ["up", "down"])
+  func waitsUntilSentinelHasSeenABrokenLink(isRecordedAsLinked: Bool, status: String) {
+    var replica = ReplicaRecord(address: NodeAddress(host: "b", port: 6379))
+    replica.isLinkedToMaster = isRecordedAsLinked
+    let problem = SwitchoverChecks.linkProblem(of: replica, linkStatus: status)
+    #expect((problem != nil) == (isRecordedAsLinked && status == "down"))
+  }
 }

@@ -192,7 +192,7 @@ package struct ReplicaRoster: Sendable, Equatable {
 
   /// Whether a replica is not replicating, and loses to a holder once Sentinel has read that
   /// holder's offset again. Sentinel's own failover does so after the crash. A forced one may not,
-  /// so every daemon compares the live offsets before it requests one (``FailoverConditions``).
+  /// so every daemon checks the live replicas first (``FailoverConditions``, ``SwitchoverChecks``).
   private func isDetached(
     _ replica: NodeAddress, recordedOffset: UInt64 = 0, behind holders: [Member],
     _ connected: [ConnectedReplica]
@@ -202,9 +202,9 @@ package struct ReplicaRoster: Sendable, Equatable {
     else { return false }
     return holders.contains { holder in
       let offset = holder.connection(among: connected)?.offset ?? holder.offset
+      guard recordedOffset < offset else { return false }
       return rank.priority == 0
-        || !holder.isDown && holder.priority <= rank.priority
-          && max(recordedOffset, rank.offset) < offset
+        || !holder.isDown && holder.priority <= rank.priority && rank.offset < offset
     }
   }
 

@@ -86,7 +86,24 @@ extension TopologyMonitor {
       }
     }
     guard let master = status.view.address else { return nil }
-    return await clockProblem(among: status.replicas.filter(\.isPromotable).map(\.address), master)
+    let promotable = status.replicas.filter(\.isPromotable).map(\.address)
+    if let problem = await clockProblem(among: promotable, master) { return problem }
+    return await linkProblem(masterName: masterName)
+  }
+
+  private func linkProblem(masterName: String) async -> String? {
+    guard configuration.areWritesReplicated(), let leader = status.sentinelsToCommand.first else {
+      return nil
+    }
+    for replica in await replicas(listedBy: leader.address, masterName: masterName)
+    where replica.priority > 0 && !replica.flags.contains(.subjectivelyDown) {
+      let dialer = Dialer(node: replica.address, .operators, configuration, group)
+      let info = try? await ask(dialer, [["INFO", "replication"]]).replies.first
+      let problem = SwitchoverChecks.linkProblem(
+        of: replica, linkStatus: info?.infoField("master_link_status"))
+      if let problem { return problem }
+    }
+    return nil
   }
 
   /// Describes the first replica whose clock differs from the master's.

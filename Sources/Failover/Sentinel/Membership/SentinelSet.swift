@@ -82,14 +82,18 @@ struct SentinelSet {
   /// forgets a replaced peer. It is at least half of all, so the rest can never elect a leader.
   func witnessCount(_ votes: Votes) -> Int {
     let total = totalCount(votes)
-    var reporters: [String: Set<String?>] = [:]
-    for record in own {
-      for peer in record.peers ?? [] where peer.flags.contains(.subjectivelyDown) {
-        reporters[peer.id, default: []].insert(record.id)
+    let deadCount = knownIDs.count { id in
+      var (reporters, unaware): (Set<String?>, Set<String?>) = ([], [])
+      for record in own where record.id != id && record.peers?.isEmpty == false {
+        guard let peer = record.peers?.first(where: { $0.id == id }) else {
+          // A replacement that started later has never heard of it.
+          unaware.insert(record.id)
+          continue
+        }
+        if peer.flags.contains(.subjectivelyDown) { reporters.insert(record.id) }
       }
-    }
-    let deadCount = reporters.count { id, reporters in
-      reporters.count * 2 > total && knownIDs.contains(id) && !aliveIDs.contains(id)
+      return !reporters.isEmpty && !aliveIDs.contains(id)
+        && reporters.union(unaware).count * 2 > total
     }
     return max((total - deadCount) / 2 + 1, (total + 1) / 2)
   }
