@@ -58,8 +58,8 @@ package struct Console: Sendable {
     "HOLDFAST.CONFIG -- Return every setting with its value and source.",
     "HOLDFAST.RELOAD -- Reload the configuration.",
     "HOLDFAST.METRICS -- Return the metrics in the Prometheus text format.",
-    "HOLDFAST.DRILL PLANNED [master [LAGGING]] -- Start a real switchover. A cluster needs master.",
-    "HOLDFAST.DRILL DELAY -- Milliseconds until a Sentinel switchover would pause writes least.",
+    "HOLDFAST.DRILL PLANNED [master [LAGGING]] -- Start a real switchover. A cluster needs master. "
+      + "The subcommand DELAY returns the milliseconds until one would pause writes least.",
     "HOLDFAST.CLUSTER SEEDS|ACCEPT node-id -- Return the seeds' cluster, or switch to it.",
     "HOLDFAST.DURABILITY [mode] -- Get or set the durability of this connection's writes.",
     "HOLDFAST.HELP -- Print this help.",
