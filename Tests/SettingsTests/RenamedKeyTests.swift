@@ -69,7 +69,7 @@ struct RenamedKeyTests {
         try load(minimum + first.yaml, flags: later.flags),
         try load(minimum, environment: first.environment, flags: later.flags),
       ] {
-        #expect(try settings == load(minimum), "\(first)")
+        #expect(try settings == load(minimum + later.yaml), "\(first)")
         let lines = settings.linesOfAllNames.filter { [old.path, new.path].contains($0.key) }
         #expect(lines.count == 2 && Set(lines.map(\.source)).count == 1, "\(lines)")
       }
@@ -97,7 +97,9 @@ struct RenamedKeyTests {
     let settings = try Settings.load(file: path, environment: [:], flags: [])
     #expect(settings.lines.first { $0.key == old.path }?.value == old.value)
     let change = try load(minimum).difference(to: settings)
-    #expect(change.live + change.restart == [old.path])
+    // An explicit limit covers all dedicated connections, which disables the separate budget.
+    let implied = old.path == "pool.leasedPerShard" ? ["pool.blockingPerWorker"] : []
+    #expect(change.live + change.restart == [old.path] + implied)
     let listing = try Settings.explain(file: path, environment: [:], flags: [])
     for name in [old, new] {
       #expect(listing.contains("\n\(name.path): \(name.value)  # \(path):4"))
