@@ -98,11 +98,11 @@ extension JournalEvent {
       self.init(
         .poolExhausted,
         "the pool of dedicated connections is exhausted (\(leased) in use), so clients must "
-          + "wait; consider raising pool.leasedPerWorker or pool.blockingPerWorker",
+          + "wait; `holdfast status` names the limit to raise",
         fields: [("HOLDFAST_LEASED", "\(leased)")])
     case .poolRecovered:
       self.init(
-        .poolRecovered, "dedicated connections are available again")
+        .poolRecovered, "no client is waiting for a dedicated connection any more")
     case .subscribersMoved(let count):
       self.init(
         .subscribersMoved,
