@@ -91,7 +91,9 @@ struct StaleConnectionFaultTests {
         frozen.mark()
         try once.sendImmediately(["INCRBY", "n", "7"])
         try absolute.sendImmediately(["SET", "k", "stale"])
-        #expect(try await once.receive().errorWord == "UNCERTAIN")
+        // Behind another client's `WAIT`, the increment stays unsent and runs on the new master.
+        let increment = try await once.receive()
+        #expect(increment.errorWord == "UNCERTAIN" || increment == .integer(8), "\(increment)")
         #expect(try await absolute.receive() == .simple("OK"))
         try await lab.waitForPromotion(insteadOf: old)
         try await daemon.waitUntilServing(insteadOf: old)
