@@ -132,9 +132,10 @@ struct LeaderLossTests {
       }
       // Holdfast has followed, and apps write there: else there is nothing to lose.
       if isFollowed {
-        let promotedAt = try offset(of: node)
+        // Four clients send one SETEX at a time, so most of these have been acknowledged.
+        let enough = try setexCount(at: node) + 12
         _ = try poll("writes at the promoted node") {
-          try offset(of: node) > promotedAt + 10_000 ? true : nil
+          try setexCount(at: node) >= enough ? true : nil
         }
       }
       lab.sentinels[event.sentinel].killNow()
@@ -154,8 +155,10 @@ struct LeaderLossTests {
     }
   }
 
-  private static func offset(of node: Node) throws -> Int64 {
-    try node.queryBlocking(["ROLE"]).elements?.dropFirst().first?.integerValue ?? 0
+  private static func setexCount(at node: Node) throws -> Int {
+    let statistics = try node.queryBlocking(["INFO", "commandstats"]).text ?? ""
+    let calls = statistics.split(separator: "cmdstat_setex:calls=").dropFirst().first
+    return calls.flatMap { Int($0.prefix(while: \.isNumber)) } ?? 0
   }
 
   /// Again and again, much faster than a second has gone.
