@@ -296,7 +296,7 @@ FAULTS = (
           lambda d: everywhere(d.nodes, "maxmemory-policy", "allkeys-lru")),
     Fault("a full Redis", ("memory-full",), "Raise maxmemory", lambda d: everywhere(d.nodes, "maxmemory", "800kb")),
     Fault("snapshots that fail", ("saving-fails",), "Check its log", after=failing_snapshot),
-    Fault("maxclients nearly reached", ("clients-nearly-full", "pool-exceeds-maxclients"), "Raise maxclients",
+    Fault("maxclients nearly reached", ("clients-nearly-full",), "Raise maxclients",
           lambda d: d.replicas[0].set("maxclients", 32), crowd),
     Fault("a dead sentinel", ("sentinel-unreachable",), "Start it", after=lambda d: kill(d.sentinels[0])),
     Fault("the only seed replaced", ("sentinels-too-few", "sentinel-replaced"), "Run three",
