@@ -12,7 +12,8 @@ extension SessionContext {
     }
     return SessionKill(
       self, user: user, counterpart: reader.request.counterpart(ofUser: user),
-      nonce: nonce(&random), handle: handle)
+      cutoffMilliseconds: reader.request.adoptionCutoffMilliseconds, nonce: nonce(&random),
+      handle: handle)
   }
 }
 
@@ -23,6 +24,8 @@ struct SessionKill: Procedure {
   private var user: [UInt8]
   /// Searched next, because the handle may be from the other side of the app's switch to a name.
   private var counterpart: [UInt8]?
+  /// Unnamed sessions that were created from this time on belong to another app.
+  private let cutoffMilliseconds: Int64?
   private let nonce: [UInt8]
   private let handle: [UInt8]
   private var pages = 0
@@ -33,16 +36,27 @@ struct SessionKill: Procedure {
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
-    _ context: SessionContext, user: [UInt8], counterpart: [UInt8]?, nonce: [UInt8], handle: [UInt8]
+    _ context: SessionContext, user: [UInt8], counterpart: [UInt8]?, cutoffMilliseconds: Int64?,
+    nonce: [UInt8], handle: [UInt8]
   ) {
     flow = Flow(context)
     self.user = user
     self.counterpart = counterpart
+    self.cutoffMilliseconds = cutoffMilliseconds
     self.nonce = nonce
     self.handle = handle
   }
 
   var confirmsEarlierRevocations: Bool { !isFound }
+
+  private var isSearchingUnnamed: Bool { cutoffMilliseconds != nil && counterpart == nil }
+
+  private func belongsToAnotherApp(_ status: EntryStatus) -> Bool {
+    guard isSearchingUnnamed, status.isLive, let cutoffMilliseconds else { return false }
+    let attachedAt = RESPValue.bulk(status.entry.score).clampedInteger ?? 0
+    let created = status.entry.stored == nil ? attachedAt : status.createdMilliseconds
+    return created >= cutoffMilliseconds
+  }
 
   mutating func begin() -> SessionStep {
     hasTriedStrandedIndex = false
@@ -74,7 +88,8 @@ struct SessionKill: Procedure {
     let isCopy = entry.attached != nil && index != attached
     return send(isCopy ? [.command("ZSCORE", [attached, entry.member])] : []) { work, scores in
       let original = scores.first?.bulk.map { IndexEntry(member: entry.member, score: $0) }
-      return work.examine([original ?? entry], of: work.user) {
+      return work.examine([original ?? entry], of: work.user, withDetails: work.isSearchingUnnamed)
+      {
         $0.kill($1, original == nil ? index : attached)
       }
     }
@@ -82,6 +97,7 @@ struct SessionKill: Procedure {
 
   private mutating func kill(_ found: [EntryStatus], _ index: [UInt8]) -> SessionStep {
     if let successor = found.first?.successor { return follow(successor) }
+    if found.contains(where: belongsToAnotherApp) { return finish() }
     let live = found.filter(\.isLive).map(\.entry)
     isFound = !live.isEmpty
     let revocation = Revocation(user: user, index: index, reason: .killed, nonce: nonce)
@@ -109,7 +125,9 @@ struct SessionKill: Procedure {
     guard hops < SessionTarget.hopsMax else { return .reply(.error(SessionTarget.tooManyHops)) }
     hops += 1
     isFound = false
-    return examine([entry], of: user) { $0.kill($1, $0.keys.index(ofUser: $0.user)) }
+    return examine([entry], of: user, withDetails: isSearchingUnnamed) {
+      $0.kill($1, $0.keys.index(ofUser: $0.user))
+    }
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
