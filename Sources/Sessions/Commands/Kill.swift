@@ -88,8 +88,7 @@ struct SessionKill: Procedure {
     let isCopy = entry.attached != nil && index != attached
     return send(isCopy ? [.command("ZSCORE", [attached, entry.member])] : []) { work, scores in
       let original = scores.first?.bulk.map { IndexEntry(member: entry.member, score: $0) }
-      return work.examine([original ?? entry], of: work.user, withDetails: work.isSearchingUnnamed)
-      {
+      return work.examine([original ?? entry], of: work.user) {
         $0.kill($1, original == nil ? index : attached)
       }
     }
@@ -125,7 +124,7 @@ struct SessionKill: Procedure {
     guard hops < SessionTarget.hopsMax else { return .reply(.error(SessionTarget.tooManyHops)) }
     hops += 1
     isFound = false
-    return examine([entry], of: user, withDetails: isSearchingUnnamed) {
+    return examine([entry], of: user) {
       $0.kill($1, $0.keys.index(ofUser: $0.user))
     }
   }
