@@ -272,6 +272,16 @@ import Testing
     }
   }
 
+  @Test func killSparesAnUnnamedSessionFromAfterTheSwitch() async throws {
+    try await withSessions { rig, unnamed in
+      let shop = try Self.shop(rig, switchingIn: -10)
+      let id = text(try unnamed.create("cart", "USER", "ann"))
+      let handle = try #require(try unnamed.run("GET", id, "FULL")["handle"].text)
+      #expect(try shop.run("KILL", "ann", handle)["count"] == .integer(0))
+      #expect(try unnamed.run("KILL", "ann", handle)["count"] == .integer(1))
+    }
+  }
+
   @Test func anEarlierLogoutInTheNamespaceDoesNotBlockALaterLogin() async throws {
     try await withSessions { rig, unnamed in
       let shop = try Self.shop(rig)
