@@ -204,7 +204,7 @@ import Testing
     let client = rig.connect()
     rig.send(client, "SET a 1", "CLIENT REPLY OFF", "KEYS *", "WATCH a", "UNWATCH")
     rig.advance(100)
-    #expect(rig.worker.clients[client.id]?.dedicatedLink == nil, "nothing is watched any more")
+    #expect(rig.worker.clients[client.id]?.dedicatedLink == nil, "the watch has ended")
     #expect(rig.send(client, "CLIENT REPLY ON", "GET a") == ["+OK", "1"])
     rig.expectNothingHeld()
   }

@@ -102,7 +102,7 @@ extension JournalEvent {
         fields: [("HOLDFAST_LEASED", "\(leased)")])
     case .poolRecovered:
       self.init(
-        .poolRecovered, "no client is waiting for a dedicated connection any more")
+        .poolRecovered, "clients are no longer waiting for dedicated connections")
     case .subscribersMoved(let count):
       self.init(
         .subscribersMoved,

@@ -40,7 +40,7 @@ extension WriteConditions {
     return awaitsWriteLease(reply) ? .writeLease : nil
   }
 
-  /// How many acknowledgements to wait for next; nil if the reply needs no more.
+  /// How many acknowledgements to wait for next; nil if the write has enough.
   @inline(__always) func wantedReplicas(for reply: ReplyFacts) -> Int? {
     guard let replicas = reply.replicas else { return nil }
     if reply.effect == .touch, lacksReplicas, replicas == .inSync { return nil }
