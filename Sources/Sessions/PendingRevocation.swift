@@ -22,7 +22,8 @@ public struct PendingRevocation: Sendable, Hashable {
     }
   }
 
-  /// A command that must run again once a cluster's half-open slot is repaired.
+  /// A command that must run again once a cluster's half-open slot is repaired. Its user is a
+  /// ``SessionRequest/qualified(user:)``.
   package enum Postponed: Sendable, Hashable {
     case kill(user: [UInt8], handle: [UInt8])
     /// It omits `EXCEPT`, whose argument is a credential.
@@ -43,6 +44,8 @@ public struct PendingRevocation: Sendable, Hashable {
   public var hasPlainIDs = false
   /// The epoch change, if this is a `SESSION.LOGOUTALL`.
   public var epoch: Epoch?
+  /// The named user into whom the sessions of ``epoch``'s unnamed user can be adopted, or empty.
+  package var adoptingUser: [UInt8] = []
   /// The delay before the revocation takes effect: the grace period of a regenerated session's old
   /// id.
   public var delayMilliseconds: Int64

@@ -87,6 +87,28 @@ struct NamespaceFaultTests {
     #expect(try await shop.first("GET \(id)7") == nil)
   }
 
+  private static func checkAdoptionInMigratingSlots(_ rig: ClusterRig) async throws {
+    let id = "a-session-in-a-migrating-slot"
+    _ = try await App(rig.daemon, nil).first("CREATE cart ID \(id) USER ann")
+    let since = time(nil) + 1
+    var migrations: [SlotMigration] = []
+    for tag in [id, "\(id) shop", "ann", "__holdfast__:shop:ann"] {
+      let slot = HashSlot(key: tag.utf8)
+      let owner = try await rig.cluster.owner(of: slot)
+      let target = try #require(rig.shards.first { $0.master !== owner })
+      migrations.append(try await rig.cluster.openSlots([slot], to: target.master))
+    }
+    try await migrations[0].move(keys: ["session:{\(id)}"])
+    try await eventually("the switch") { time(nil) >= since }
+    let shop = try await App(rig.daemon, "shop@\(since)")
+    try await shop.connection.client.send(["SESSION.IN", "shop@\(since)", "SESSION.GET", id])
+    for migration in migrations { try await migration.finish() }
+    #expect(try await shop.connection.receive("the session").elements?.first?.text == "cart")
+    try await rig.cluster.waitUntilConverged()
+    #expect(try await shop.ask("LOGOUTALL ann").elements?.first == .integer(1))
+    #expect(try await shop.first("GET \(id)") == nil)
+  }
+
   @Test("With Sentinel, apps stay apart, and an app adopts a name through a crash")
   func sentinel() async throws {
     try await withLab { lab, daemon in
@@ -97,8 +119,9 @@ struct NamespaceFaultTests {
 
   @Test("On a cluster, apps stay apart, and an app adopts a name through a crash")
   func cluster() async throws {
-    try await ClusterRig.with { rig in
+    try await ClusterRig.with(arguments: setting("sessions.idStorage=plain")) { rig in
       try await Self.checkLocksAndEvents(rig.daemon)
+      try await Self.checkAdoptionInMigratingSlots(rig)
       try await Self.checkAdoption(rig.daemon) { await rig.shards[0].master.kill() }
     }
   }

@@ -6,8 +6,8 @@ import Sessions
 ///
 /// Each line starts with a user's epoch change (three or four hex fields) or `-`. The revoked
 /// entries follow, each either in hex or as `h` plus a handle. A line with handles but no epoch may
-/// identify their user as `h`, 24 zeros and the name in hex. Releases that do not recognize this
-/// token keep it as an unused handle.
+/// identify their user as `h`, 24 zeros and the name in hex. After an epoch change, that token is
+/// the adopting user. Releases that do not recognize it keep it as an unused handle.
 ///
 /// A postponed command is a line `kill:USER:HANDLE` or `logoutall:USER`, with hex fields. Earlier
 /// releases skip it as malformed.
@@ -98,6 +98,9 @@ struct RevocationFile: Sendable {
         line.append(colon)
       }
       line.removeLast()
+      if !revocation.adoptingUser.isEmpty {
+        line += [space] + userMark + hex(revocation.adoptingUser)
+      }
     } else {
       line.append(nothing)
       if !revocation.user.isEmpty, !revocation.handlesAlone.isEmpty {
@@ -158,7 +161,11 @@ struct RevocationFile: Sendable {
     for word in words.dropFirst() {
       if word.count > userMark.count, word.starts(with: userMark) {
         guard let user = bytes(word.dropFirst(userMark.count)) else { return nil }
-        revocation.user = user
+        if revocation.epoch == nil {
+          revocation.user = user
+        } else {
+          revocation.adoptingUser = user
+        }
       } else if word.first == handleMark {
         guard bytes(word.dropFirst()) != nil else { return nil }
         revocation.handlesAlone.append(String(decoding: word.dropFirst(), as: UTF8.self))

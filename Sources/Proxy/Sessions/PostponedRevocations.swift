@@ -50,25 +50,23 @@ struct PostponedRevocations {
   /// - Parameter request: A command that has been parsed successfully.
   func command(_ kind: SessionCommand.Kind, _ request: SessionRequest) -> Command {
     let arguments = request.arguments
-    let user = request.namespace.stored(user: Array(arguments[1]))
+    let user = request.qualified(user: Array(arguments[1]))
     var record = PendingRevocation(members: [])
     record.postponed =
       kind == .kill ? .kill(user: user, handle: Array(arguments[2])) : .logoutAll(user: user)
-    return Command(request.resolvedArguments, record: record, repairCount: repairCount)
+    let whole = SessionRequest.rebuild(kind, qualifiedUser: user, Array(arguments.copied[2...]))
+    return Command(whole, record: record, repairCount: repairCount)
   }
 
   /// Schedules a command that the old process saved. Its slot may have been repaired since.
   mutating func restore(_ record: PendingRevocation) {
-    let (kind, arguments): (SessionCommand.Kind, [[UInt8]])
-    switch record.postponed {
-    case .kill(let user, let handle): (kind, arguments) = (.kill, [user, handle])
-    case .logoutAll(let user): (kind, arguments) = (.logoutAll, [user])
-    case nil: return
-    }
-    let (namespace, user) = Namespace.split(user: arguments[0])
-    let words = [Array(SessionCommand.of(kind).name.utf8), user] + arguments.dropFirst()
-    let command = Command(
-      SessionRequest.wrap(words, in: namespace), record: record, repairCount: repairCount)
+    guard let postponed = record.postponed else { return }
+    let arguments: [[UInt8]] =
+      switch postponed {
+      case .kill(let user, let handle): SessionRequest.rebuild(.kill, qualifiedUser: user, [handle])
+      case .logoutAll(let user): SessionRequest.rebuild(.logoutAll, qualifiedUser: user, [])
+      }
+    let command = Command(arguments, record: record, repairCount: repairCount)
     command.isRestored = true
     insert(command, isScheduled: true)
   }

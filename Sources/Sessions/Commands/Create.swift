@@ -294,7 +294,7 @@ struct SessionCreate: Procedure {
     if checksUnnamedMarkers, !options.user.isEmpty {
       users.append(Namespace.unnamed.stored(user: Namespace.split(user: options.user).user))
     }
-    if users.contains(where: context.pendingEpochs.hasLogout) { return refuseRevoked() }
+    if users.contains(where: { context.pendingEpochs.hasLogout(of: $0) }) { return refuseRevoked() }
     return send(users.map { .command("EXISTS", [keys.logoutMarker(ofUser: $0)]) }) { work, found in
       found.allSatisfy { $0 == .integer(0) }
         ? work.checkUnnamedID(then: next) : work.refuseRevoked()

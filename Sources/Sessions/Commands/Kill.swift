@@ -12,7 +12,7 @@ extension SessionContext {
     }
     return SessionKill(
       self, user: user, counterpart: reader.request.counterpart(ofUser: user),
-      cutoffMilliseconds: reader.request.adoptionCutoffMilliseconds, nonce: nonce(&random),
+      nonce: nonce(&random),
       handle: handle)
   }
 }
@@ -23,9 +23,9 @@ struct SessionKill: Procedure {
   var flow: Flow<Self>
   private var user: [UInt8]
   /// Searched next, because the handle may be from the other side of the app's switch to a name.
-  private var counterpart: [UInt8]?
-  /// Unnamed sessions that were created from this time on belong to another app.
-  private let cutoffMilliseconds: Int64?
+  private var counterpart: SessionRequest.Counterpart?
+  /// Set while a named app searches the unnamed sessions that it can adopt.
+  private var adoption: (namespace: Namespace, cutoffMilliseconds: Int64)?
   private let nonce: [UInt8]
   private let handle: [UInt8]
   private var pages = 0
@@ -36,26 +36,23 @@ struct SessionKill: Procedure {
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
-    _ context: SessionContext, user: [UInt8], counterpart: [UInt8]?, cutoffMilliseconds: Int64?,
+    _ context: SessionContext, user: [UInt8], counterpart: SessionRequest.Counterpart?,
     nonce: [UInt8], handle: [UInt8]
   ) {
     flow = Flow(context)
     self.user = user
     self.counterpart = counterpart
-    self.cutoffMilliseconds = cutoffMilliseconds
     self.nonce = nonce
     self.handle = handle
   }
 
   var confirmsEarlierRevocations: Bool { !isFound }
 
-  private var isSearchingUnnamed: Bool { cutoffMilliseconds != nil && counterpart == nil }
-
   private func belongsToAnotherApp(_ status: EntryStatus) -> Bool {
-    guard isSearchingUnnamed, status.isLive, let cutoffMilliseconds else { return false }
-    let attachedAt = RESPValue.bulk(status.entry.score).clampedInteger ?? 0
-    let created = status.entry.stored == nil ? attachedAt : status.createdMilliseconds
-    return created >= cutoffMilliseconds
+    guard let adoption, status.isLive else { return false }
+    let entry = status.entry
+    let created = entry.stored == nil ? entry.attachedMilliseconds : status.createdMilliseconds
+    return created >= adoption.cutoffMilliseconds
   }
 
   mutating func begin() -> SessionStep {
@@ -136,7 +133,8 @@ struct SessionKill: Procedure {
   private mutating func finish() -> SessionStep {
     guard !isFound else { return confirmRevocation { $0.answer(isConfirmed: $1) } }
     if let other = counterpart.take() {
-      user = other
+      adoption = other.cutoffMilliseconds.map { (Namespace(ofUser: user), $0) }
+      user = other.stored
       return begin()
     }
     return checkEviction { work, hasEvicted in
@@ -149,7 +147,8 @@ struct SessionKill: Procedure {
     if !isConfirmed, !revoked.isEmpty {
       var revocation = PendingRevocation(members: revoked, hasPlainIDs: context.storesPlainIDs)
       revocation.user = user
-      pendingRevocations = [revocation]
+      pendingRevocations =
+        adoption.map { revocation.includingCopies(in: $0.namespace) } ?? [revocation]
     }
     return .reply(Confirmation.reply(count: Int64(revoked.count), isConfirmed: isConfirmed))
   }

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import Crypto
 import RESP
 
 extension SessionContext {
@@ -23,9 +22,7 @@ extension SessionContext {
         except = SessionID(try reader.value(of: option)).map { target($0, reader) }
       }
     }
-    let former = reader.request.adoptionCutoffMilliseconds.flatMap { cutoff in
-      reader.request.counterpart(ofUser: user).map { ($0, cutoff) }
-    }
+    let former = reader.request.namespace.isNamed ? reader.request.counterpart(ofUser: user) : nil
     return UserLogout(
       self, user: user, formerUser: former, nonce: nonce(&random), except: except, spared: spared)
   }
@@ -41,7 +38,7 @@ struct UserLogout: Procedure {
   var flow: Flow<Self>
   let user: [UInt8]
   /// During adoption, the same user without a name, whose earlier attached keys are deleted too.
-  private let formerUser: (stored: [UInt8], cutoffMilliseconds: Int64)?
+  private let formerUser: SessionRequest.Counterpart?
   private let nonce: [UInt8]
   private var except: SessionTarget?
   /// The index entry of the attached key to keep.
@@ -56,9 +53,8 @@ struct UserLogout: Procedure {
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
-    _ context: SessionContext, user: [UInt8], formerUser: ([UInt8], Int64)?, nonce: [UInt8],
-    except: SessionTarget?,
-    spared: [UInt8]
+    _ context: SessionContext, user: [UInt8], formerUser: SessionRequest.Counterpart?,
+    nonce: [UInt8], except: SessionTarget?, spared: [UInt8]
   ) {
     flow = Flow(context)
     self.user = user
@@ -86,17 +82,11 @@ struct UserLogout: Procedure {
       return work.runWithEpochs {
         let epochs = context.pendingEpochs.adjust($0, for: except.stored)
         return context.keeping(
-          except.stored, of: user, epochs, for: Self.epoch(after: epochs, nonce))
+          except.stored, of: user, epochs, for: epochs.successor(nonce: nonce))
       } then: {
         $0.kept($1)
       }
     }
-  }
-
-  /// Differs for each attempt and is never the nonce itself, so that a session that was to be
-  /// spared cannot match the epoch of a logout that does not spare it.
-  private static func epoch(after epochs: Epochs, _ nonce: [UInt8]) -> [UInt8] {
-    Array(Hexadecimal.text(SHA256.hash(data: nonce + (epochs.ofUser ?? []))).prefix(16))
   }
 
   private mutating func kept(_ answer: ScriptAnswer) -> SessionStep {
@@ -104,6 +94,8 @@ struct UserLogout: Procedure {
     if answer.word == .ok, let coming = answer.bytes(0), let epoch = epochs.ofUser {
       return afterReplication { $0.changeEpoch(to: coming, from: epoch) }
     }
+    // A failover may have lost the session's adoption, so the marker must still spare it.
+    if answer.word == .none, formerUser != nil { return changeEpoch(to: nonce) }
     if answer.word != .moved || except?.follow(answer) != true { except = nil }
     return begin()
   }
@@ -121,6 +113,7 @@ struct UserLogout: Procedure {
       [
         epoch, expected, context.tombstone, except?.member ?? [],
         context.events.user(user, sparing: except?.member ?? spared),
+        UserScript.marker(sparing: except?.stored ?? []),
       ])
     return run(call) { $1.word == .ok ? $0.changedEpoch($1) : $0.tryAgain() }
   }

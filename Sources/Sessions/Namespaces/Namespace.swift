@@ -54,8 +54,16 @@ package struct Namespace: Sendable, Hashable {
   /// The form of a user ID in Redis. An unnamed user who looks like a named one is escaped, because
   /// visitors often choose their own IDs.
   package func stored(user: [UInt8]) -> [UInt8] {
-    guard isNamed || user.starts(with: Self.userMark) else { return user }
-    return Self.userMark + name + [UInt8(ascii: ":")] + user
+    isNamed || user.starts(with: Self.userMark) ? Self.join(name, user: user) : user
+  }
+
+  static func join(_ name: [UInt8], user: [UInt8]) -> [UInt8] {
+    userMark + name + [UInt8(ascii: ":")] + user
+  }
+
+  /// The stored ID of an unnamed user once this namespace has adopted the user's sessions.
+  func stored(unnamedUser: [UInt8]) -> [UInt8] {
+    stored(user: Self.unnamed.user(stored: unnamedUser))
   }
 
   /// Reverses ``stored(user:)`` for a session of this namespace. Earlier releases escape nothing,
@@ -68,7 +76,7 @@ package struct Namespace: Sendable, Hashable {
   }
 
   /// Splits a result of ``stored(user:)``.
-  package static func split(user stored: [UInt8]) -> (namespace: Namespace, user: [UInt8]) {
+  static func split(user stored: [UInt8]) -> (namespace: Namespace, user: [UInt8]) {
     guard stored.starts(with: userMark),
       let end = stored[userMark.count...].firstIndex(of: UInt8(ascii: ":"))
     else { return (.unnamed, stored) }

@@ -27,6 +27,8 @@ package struct NamespaceSelector: Sendable, Equatable {
     switchSeconds = digits.reduce(0) { 10 * $0 + Int64($1 - 0x30) }
   }
 
+  var text: [UInt8] { namespace.name + (switchSeconds.map { bytes("@\($0)") } ?? []) }
+
   /// The namespace in which commands run.
   package func current(atUnixSeconds now: Int64) -> Namespace {
     now < switchSeconds ?? .min ? .unnamed : namespace

@@ -46,7 +46,7 @@ struct PreSwitchWork: WorkSequence {
     if case .error = reply { return nil }
     if let logout = current as? UserLogout {
       // A named logout blocks all later adoptions, so it runs only once one has begun.
-      let user = namespace.stored(user: Namespace.unnamed.user(stored: logout.user))
+      let user = namespace.stored(unnamedUser: logout.user)
       return run(.command("EXISTS", movable: [context.keys.epoch(ofUser: user)]), as: .findingUser)
     }
     guard command.kind != .get, let id = reply.field("id")?.bulk.flatMap({ SessionID($0) }) else {
@@ -68,8 +68,11 @@ struct PreSwitchWork: WorkSequence {
 
   /// The new session's id must reach its client even if backdating fails.
   mutating func failed(_ word: ErrorWord?) -> SessionStep? {
-    guard stage == .unnamed || stage == .named else { return finished(.error("")) }
-    return current.failed(word).map { follow($0) }
+    switch stage {
+    case .unnamed, .named: current.failed(word).map { follow($0) }
+    case .backdating: first.map { .reply($0.reply) }
+    case .findingUser: Confirmation.interrupted
+    }
   }
 
   mutating func masterChanged() { current.masterChanged() }
@@ -83,18 +86,8 @@ struct PreSwitchWork: WorkSequence {
   var notes: [SessionNote] { unnamed.notes + (named?.notes ?? []) }
   var remainder: (any SessionWork)? { unnamed.remainder ?? named?.remainder }
 
-  /// If a failover loses a revocation, another host may adopt the session before the retry.
   var pendingRevocations: [PendingRevocation] {
-    let ofCopies = unnamed.pendingRevocations.map { revocation in
-      var copy = PendingRevocation(
-        members: revocation.members.compactMap { IndexEntry(member: $0).stored }
-          .map { IndexMember.session(namespace.stored(unnamed: $0)) },
-        delayMilliseconds: revocation.delayMilliseconds, hasPlainIDs: revocation.hasPlainIDs)
-      let user = revocation.epoch?.user ?? revocation.user
-      if !user.isEmpty { copy.user = namespace.stored(user: Namespace.unnamed.user(stored: user)) }
-      return copy
-    }
-    return unnamed.pendingRevocations + ofCopies.filter(\.isRetryable)
+    unnamed.pendingRevocations.flatMap { $0.includingCopies(in: namespace) }
       + (named?.pendingRevocations ?? [])
   }
 }

@@ -107,16 +107,18 @@ struct SessionAdoption: Procedure {
   /// Logouts are checked after the new epoch exists, so one that is missed here revokes the copy.
   private mutating func admit(_ original: Original) -> SessionStep {
     guard let unnamedUser = original.user else { return write(original, owner: nil) }
-    let user = new.namespace.stored(user: old.namespace.user(stored: unnamedUser))
+    let user = new.namespace.stored(unnamedUser: unnamedUser)
     let life = original.absoluteMilliseconds - original.nowMilliseconds
     return ensureEpoch(of: user, candidate: nonce, lifeMilliseconds: life, isUrgent: true) {
       work, epoch in
-      let marker = RedisCall.command("PTTL", [work.keys.logoutMarker(ofUser: user)])
-      return work.readEpochs(of: unnamedUser, along: [marker]) { work, found in
+      let marker = work.keys.logoutMarker(ofUser: user)
+      let reads: [RedisCall] = [.command("PTTL", [marker]), .command("GET", [marker])]
+      return work.readEpochs(of: unnamedUser, along: reads) { work, found in
         let isLive = original.epochs.contains(work.flow.epochs.ofUser ?? [])
         work.flow.epochs = Epochs(user: user, ofUser: epoch, global: work.flow.epochs.global)
-        guard isLive, !work.isLoggedOut(original, markerTTL: found[0]),
-          !work.context.pendingEpochs.hasLogout(of: user)
+        let isSpared = found[1].bulk == UserScript.marker(sparing: work.new.stored)
+        guard isLive, isSpared || !work.isLoggedOut(original, markerTTL: found[0]),
+          !work.context.pendingEpochs.hasLogout(of: user, revoking: work.new.stored)
         else {
           return work.retire(original)
         }

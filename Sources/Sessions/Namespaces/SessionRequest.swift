@@ -53,11 +53,21 @@ package struct SessionRequest {
     return request
   }
 
-  /// The same stored user on the other side of the switch, while sessions can be on both.
-  func counterpart(ofUser stored: [UInt8]) -> [UInt8]? {
-    let other: Namespace? =
-      adoptionCutoffMilliseconds != nil ? .unnamed : isSwitchImminent ? selector?.namespace : nil
-    return other?.stored(user: namespace.user(stored: stored))
+  /// The same user on the other side of the switch.
+  struct Counterpart {
+    let stored: [UInt8]
+    /// Its sessions and keys from this time on belong to another app. Nil for a named user.
+    let cutoffMilliseconds: Int64?
+  }
+
+  /// Returns nil unless the user's sessions can be on both sides of the switch.
+  func counterpart(ofUser stored: [UInt8]) -> Counterpart? {
+    let cutoff = adoptionCutoffMilliseconds
+    let other: Namespace? = cutoff != nil ? .unnamed : isSwitchImminent ? selector?.namespace : nil
+    return other.map {
+      Counterpart(
+        stored: $0.stored(user: namespace.user(stored: stored)), cutoffMilliseconds: cutoff)
+    }
   }
 
   package static func isWrapper(_ name: UnsafeRawBufferPointer) -> Bool {
@@ -77,4 +87,17 @@ package struct SessionRequest {
 
   /// A copy of the request whose namespace no longer depends on the time.
   package var resolvedArguments: [[UInt8]] { Self.wrap(arguments.copied, in: namespace) }
+
+  /// A stored user ID with the whole selector in place of the name, for a command that runs later.
+  package func qualified(user: [UInt8]) -> [UInt8] {
+    selector.map { Namespace.join($0.text, user: user) } ?? Namespace.unnamed.stored(user: user)
+  }
+
+  /// Rebuilds a request whose first argument is a user, from the result of ``qualified(user:)``.
+  package static func rebuild(
+    _ kind: SessionCommand.Kind, qualifiedUser: [UInt8], _ rest: [[UInt8]]
+  ) -> [[UInt8]] {
+    let (selector, user) = Namespace.split(user: qualifiedUser)
+    return wrap([bytes(SessionCommand.of(kind).name), user] + rest, in: selector)
+  }
 }

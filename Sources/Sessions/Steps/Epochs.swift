@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Crypto
 import RESP
 
 /// The epochs that a live session must match. They are in other hash slots, so they are read first
@@ -26,6 +27,12 @@ struct Epochs: Sendable {
   func isKnown(at now: Int64) -> Bool { global.isFresh(at: now) && (user == nil || ofUser != nil) }
 
   func isSame(as other: Epochs) -> Bool { user == other.user && arguments == other.arguments }
+
+  /// The user's next epoch. It differs for each attempt and is never the nonce itself, so that a
+  /// session that was to be spared cannot match the epoch of a logout that does not spare it.
+  func successor(nonce: [UInt8]) -> [UInt8] {
+    Array(Hexadecimal.text(SHA256.hash(data: nonce + (ofUser ?? []))).prefix(16))
+  }
 
   /// Discards the values, because a new master may have different ones.
   mutating func forget() { self = Epochs(user: user) }

@@ -88,10 +88,46 @@ struct RevocationRetry: Procedure {
       return revokeMembers(from: 0)
     }
     return requireEpoch(notIn: earlierEpochs, at: keys.epoch(ofUser: epoch.user)) { work in
-      work.restoreMarker(of: epoch) { work in
-        guard !epoch.former.isEmpty else { return work.revokeMembers(from: 0) }
-        return work.repeatLogout(epoch) { $0.revokeMembers(from: 0) }
+      work.checkLoss(of: epoch)
+    }
+  }
+
+  /// Finds out whether the master has lost the logout, if sessions may have been adopted since.
+  private mutating func checkLoss(of logout: PendingRevocation.Epoch) -> SessionStep {
+    let adopter = revocation.adoptingUser
+    guard !adopter.isEmpty || Namespace(ofSession: logout.spared).isNamed else {
+      return apply(logout) { $0.revokeMembers(from: 0) }
+    }
+    let marker = RedisCall.command("EXISTS", [keys.logoutMarker(ofUser: logout.user)])
+    return readEpochs(of: logout.user, along: [marker]) { work, found in
+      let (stored, hasMarker) = (work.flow.epochs.ofUser ?? [], found == [.integer(1)])
+      if hasMarker, logout.former.isEmpty || stored == logout.current {
+        return work.apply(logout) { $0.revokeMembers(from: 0) }
       }
+      guard !hasMarker, !logout.spared.isEmpty else { return work.applyLost(logout) }
+      // Restoring the marker replaces any epoch, also that of the spared session's new adoption.
+      let keeping = work.context.keeping(
+        logout.spared, of: logout.user, Epochs(ofUser: stored), for: logout.current, insists: true)
+      return work.run(keeping) { $1.word == .wait ? .contended : $0.applyLost(logout) }
+    }
+  }
+
+  /// Revokes adopted copies first, because a later retry cannot tell that the logout was lost. The
+  /// second pass covers concurrent adoptions.
+  private mutating func applyLost(_ logout: PendingRevocation.Epoch) -> SessionStep {
+    let adopter = revocation.adoptingUser
+    return logOutCopies(of: logout, adoptedBy: adopter) { work in
+      work.apply(logout) { work in
+        work.logOutCopies(of: logout, adoptedBy: adopter) { $0.revokeMembers(from: 0) }
+      }
+    }
+  }
+
+  private mutating func apply(_ logout: PendingRevocation.Epoch, then next: @escaping Next)
+    -> SessionStep
+  {
+    restoreMarker(of: logout) { work in
+      logout.former.isEmpty ? next(&work) : work.repeatLogout(logout, then: next)
     }
   }
 

@@ -17,6 +17,9 @@ struct IndexEntry: Sendable {
   /// The stored id, if the entry is a native session.
   var stored: [UInt8]? { IndexMember.isSession(member) ? Array(member.dropFirst(2)) : nil }
 
+  /// When an attached key was attached.
+  var attachedMilliseconds: Int64 { RESPValue.bulk(score).clampedInteger ?? 0 }
+
   /// The database and key, if the entry is an attached key: `k<database>:<key>`.
   var attached: (database: [UInt8], key: [UInt8])? {
     guard member.first == UInt8(ascii: "k"), let colon = member.firstIndex(of: UInt8(ascii: ":")),
@@ -353,7 +356,7 @@ extension Procedure {
       }
       let entries = IndexEntry.all(in: answer[0]).filter {
         $0.attached != nil && $0.member != spared
-          && RESPValue.bulk($0.score).clampedInteger ?? 0 < end ?? .max
+          && $0.attachedMilliseconds < end ?? .max
       }
       guard !entries.isEmpty else { return proceed(&work) }
       let revocation = Revocation(user: user, index: index, reason: .logout, nonce: bytes(0))

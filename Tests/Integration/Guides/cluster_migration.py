@@ -214,6 +214,7 @@ class Data:
         spared = self.create("spared", "USER", "dave")
         self.live[spared] = "spared"
         call("SESSION.LOGOUTALL", "dave", "EXCEPT", spared)
+        self.named = call("SESSION.IN", "shop", "SESSION.CREATE", "named", "USER", "ann")[0]
         self.token = call("SESSION.LOCK", self.ann, "TTL", 600_000, "SCOPE", "PROCESS")[0]
         for database, key in PLAIN:
             call("SET", key, "plain", *(["EX", 5000] if database else []), database=database)
@@ -304,6 +305,8 @@ class Data:
             expect(f"the reply to {user}'s logout", call("SESSION.LOGOUTALL", user)[1:], [b"confirmed"])
             expect(f"{keys} after the logout", call("EXISTS", *keys), 0)
         expect("ann's session after the logout", call("SESSION.GET", self.ann), None)
+        expect("her namesake's session", call("SESSION.IN", "shop", "SESSION.GET", self.named)[0], b"named")
+        expect("her namesake's logout", call("SESSION.IN", "shop", "SESSION.LOGOUTALL", "ann"), [1, b"confirmed"])
         expect("the state of LOGOUTALL *", call("SESSION.LOGOUTALL", "*")[1], b"confirmed")
         expect("an attached key after LOGOUTALL *", call("GET", "app:ab"), None)
         expect("sessions after LOGOUTALL *", [call("SESSION.GET", each) for each in self.live], [None] * len(self.live))

@@ -107,6 +107,34 @@ import Testing
     #expect(applied() == before + 1 && rig.denied.isEmpty)
   }
 
+  /// Without the time, the command would miss the sessions on the other side of the switch.
+  @Test(arguments: [false, true])
+  func aPostponedRevocationKeepsTheTimeOfTheSwitch(isRestored: Bool) throws {
+    answerScripts(with: "*3\r\n$2\r\nOK\r\n*0\r\n$1\r\n0\r\n")
+    let slot = HashSlot(key: "ann".utf8).index
+    cluster.halfOpenSlots = SlotSet(slot..<slot + 1)
+    cluster.publish()
+    let command = "SESSION.IN shop@0 SESSION.KILL ann " + String(repeating: "a", count: 24)
+    #expect(replies(to: command) == ["[:0 pending]"])
+    if isRestored {
+      var restored = PostponedRevocations()
+      restored.restore(try #require(rig.denied.first))
+      var frame: [UInt8] = []
+      frame.writeCommand(command.split(separator: " ").map { Array($0.utf8) })
+      let due = restored.takeDue(at: 0)
+      return #expect(due?.frame == frame)
+    }
+    var isSearched = false
+    cluster.masters[cluster.owner(of: "ann")].scriptAnswer = { command in
+      if command.contains(where: { $0.contains("{ann}") }) { isSearched = true }
+      return Array("*3\r\n$2\r\nOK\r\n*0\r\n$1\r\n0\r\n".utf8)
+    }
+    cluster.halfOpenSlots = SlotSet()
+    cluster.publish()
+    rig.advance(1_000)
+    #expect(isSearched && rig.denied.isEmpty)
+  }
+
   @Test func retriesForADeadShardDelayNoOthers() throws {
     answerScripts(with: "*1\r\n$2\r\nOK\r\n")
     let live = try cluster.sessionID()
