@@ -70,6 +70,7 @@ import Testing
       early.isConfirming = false
       try early.run("LOGOUTALL", "ann")
       let pending = try #require(early.last?.pendingRevocations)
+      try early.run("LOGOUTALL", "ann")
       let ids = try [early, other].map { text(try $0.create("cart", "USER", "ann")) }
       try retry(pending, rig)
       for id in ids { #expect(try other.run("GET", id).word == "answer") }
@@ -95,6 +96,22 @@ import Testing
         _ = try unnamed.client.command([bytes("DEL")] + unnamed.allKeys())
       }
       Issue.record("the command has too many steps")
+    }
+  }
+
+  @Test func retriesInReverseOrderDoNotSpareARevokedSession() async throws {
+    try await withSessions { rig, unnamed in
+      let (shop, id) = (try shop(rig), text(try unnamed.create("cart", "USER", "ann")))
+      let failOver = try snapshot(unnamed)
+      shop.isConfirming = false
+      try shop.run("LOGOUTALL", "ann")
+      let first = try #require(shop.last?.pendingRevocations)
+      try shop.run("LOGOUTALL", "ann", "EXCEPT", id)
+      let second = try #require(shop.last?.pendingRevocations)
+      try failOver()
+      #expect(try shop.run("GET", id).word == "answer")
+      try retry(second + first, rig)
+      #expect(try shop.run("GET", id).word == "nil")
     }
   }
 

@@ -190,7 +190,9 @@ enum UserScript {
     movable: "markagain",
     """
     local call, epoch, marker = redis.call, unpack(KEYS)
-    if \(Fragment.allowingSet("marker")) == 0 and ARGV[1] ~= '' and call('GET', epoch) ~= ARGV[3] then
+    \(Fragment.allowingSet("marker"))
+    local value = redis.pcall('GET', marker)
+    if value ~= '1' and value ~= ARGV[4] and ARGV[1] ~= '' and call('GET', epoch) ~= ARGV[3] then
       call('SET', epoch, ARGV[1], 'XX', 'KEEPTTL')
       \(Fragment.announce("ARGV[2]"))
     end

@@ -101,7 +101,7 @@ struct RevocationRetry: Procedure {
     let marker = RedisCall.command("EXISTS", [keys.logoutMarker(ofUser: logout.user)])
     return readEpochs(of: logout.user, along: [marker]) { work, found in
       let (stored, hasMarker) = (work.flow.epochs.ofUser ?? [], found == [.integer(1)])
-      if hasMarker, logout.former.isEmpty || stored == logout.current {
+      if hasMarker, logout.former.isEmpty || stored != logout.former {
         return work.apply(logout) { $0.revokeMembers(from: 0) }
       }
       guard !hasMarker, !logout.spared.isEmpty else { return work.applyLost(logout) }

@@ -111,6 +111,7 @@ import Testing
   @Test(arguments: [false, true])
   func aPostponedRevocationKeepsTheTimeOfTheSwitch(isRestored: Bool) throws {
     answerScripts(with: "*3\r\n$2\r\nOK\r\n*0\r\n$1\r\n0\r\n")
+    rig.worker.host.wallClockMicroseconds = { 0 }
     let slot = HashSlot(key: "ann".utf8).index
     cluster.halfOpenSlots = SlotSet(slot..<slot + 1)
     cluster.publish()
