@@ -159,24 +159,28 @@ let package = Package(
     .target(
       name: "Setup",
       dependencies: [
-        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Settings", "Wording",
-        nioTLS,
+        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "Resolver", "Monitor", "Settings",
+        "Wording", nioTLS,
       ],
       swiftSettings: strict),
     // `holdfast cluster migrate`: copies a master's data to a cluster.
     .target(
       name: "Migration",
       dependencies: [
-        "Failover", "Gateway", "Proxy", "RESP", "Resolver", "Monitor", "Sessions",
-        "Settings", "Wording", nioTLS,
+        "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Settings", "Setup",
+        "Wording",
       ],
+      swiftSettings: strict),
+    // `holdfast guard`: hooks for starting and stopping a Redis node.
+    .target(
+      name: "ServerGuard",
+      dependencies: ["Failover", "Monitor", "RESP", "Settings", "Setup"] + nio,
       swiftSettings: strict),
     .executableTarget(
       name: "holdfast",
       dependencies: [
         "BuildInfo", "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient",
-        "Setup",
-        "Wording",
+        "ServerGuard", "Setup", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),
@@ -311,8 +315,8 @@ let package = Package(
     .testTarget(
       name: "OperatorTests",
       dependencies: [
-        "Doctor", "Failover", "holdfast", "Migration", "RESP", "Sessions", "Settings", "Setup",
-        "TestSupport", "Wording",
+        "Doctor", "Failover", "holdfast", "Migration", "RESP", "ServerGuard", "Sessions",
+        "Settings", "Setup", "TestSupport", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),

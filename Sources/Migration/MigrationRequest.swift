@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import Gateway
-import NIOSSL
 import Proxy
 import RESP
-import Resolver
 import Monitor
 import Sessions
 import Settings
+import Setup
 
 /// The options of `holdfast cluster migrate`.
 package struct MigrationRequest: Sendable {
@@ -56,21 +55,22 @@ struct Endpoints {
     let sessions = settings.gateway.proxy.sessions
     keyNames = ClusterKeyNames(prefix: sessions.prefix, database: Int(sessions.database))
     let (redis, sentinel) = (settings.redis, settings.sentinel)
-    let login = try Self.login(redis.username, redis.passwordFile, "redis.passwordFile")
-    source = try Self.probe(login, redis.tls, redis.addressMap)
+    let login = try ServerAccess.login(redis.username, redis.passwordFile, "redis.passwordFile")
+    source = try ServerAccess.probe(login, redis.tls, redis.addressMap)
     if let address = redis.address {
       master = .fixed(address)
     } else {
-      let login = try Self.login(sentinel.username, sentinel.passwordFile, "sentinel.passwordFile")
-      let probe = try Self.probe(login, sentinel.tls, redis.addressMap)
+      let login = try ServerAccess.login(
+        sentinel.username, sentinel.passwordFile, "sentinel.passwordFile")
+      let probe = try ServerAccess.probe(login, sentinel.tls, redis.addressMap)
       master = .monitored(name: sentinel.master, sentinels: sentinel.addresses, probe)
     }
 
     var target = redis
     for (key, value) in request.overrides { try Self.override(key, with: value, in: &target) }
     let clusterLogin =
-      try Self.login(request.username, request.passwordFile, "--cluster-password-file")
-    cluster = try Self.probe(clusterLogin ?? login, target.tls, target.addressMap)
+      try ServerAccess.login(request.username, request.passwordFile, "--cluster-password-file")
+    cluster = try ServerAccess.probe(clusterLogin ?? login, target.tls, target.addressMap)
     clusterUsesTLS = target.tls.enabled
   }
 
@@ -106,44 +106,6 @@ struct Endpoints {
       throw MigrationError(
         "\(error.description)\nThe source comes from the daemon's configuration file, which "
           + "--config can name.", kind: .configuration)
-    }
-  }
-
-  private static func login(_ user: String?, _ file: String?, _ origin: String) throws
-    -> Credentials?
-  {
-    guard let file else { return nil }
-    do throws(SecretFileError) {
-      return Credentials(username: user, password: try SecretFile(file).read())
-    } catch {
-      // The path is not quoted, because people pass the password itself by mistake.
-      throw MigrationError("Cannot use \(origin): \(error.reason).")
-    }
-  }
-
-  private static func probe(
-    _ login: Credentials?, _ tls: Settings.TLS, _ addressMap: [Settings.AddressMapping]
-  ) throws -> ServerProbe {
-    let names = NameResolver()
-    for entry in addressMap {
-      names.map(
-        .init(host: entry.announced.host, port: entry.announced.port),
-        to: .init(host: entry.reachable.host, port: entry.reachable.port))
-    }
-    guard tls.enabled else { return ServerProbe(credentials: login, tls: nil, names: names) }
-    do throws(TLSContext.Failure) {
-      let context = try TLSContext.client(
-        caFile: tls.caFile, certificateFile: tls.certificateFile, keyFile: tls.keyFile,
-        verify: tls.verify)
-      let client = TLS(context: { context }, serverName: tls.serverName)
-      return ServerProbe(credentials: login, tls: client, names: names)
-    } catch {
-      switch error {
-      case .unreadable(let role, let path, let reason), .invalid(let role, let path, let reason):
-        throw MigrationError("Cannot use the TLS \(role.rawValue) \(path): \(reason).")
-      case .keyMismatch:
-        throw MigrationError("The TLS keyFile does not match the certificateFile.")
-      }
     }
   }
 }

@@ -28,7 +28,7 @@ struct Holdfast: AsyncParsableCommand {
           Status.self, Top.self, Events.self, Failovers.self, Clients.self, Ping.self, Report.self,
         ]),
       CommandGroup(
-        name: "Failover", subcommands: [Switchover.self, Drill.self, Maintenance.self]),
+        name: "Failover", subcommands: [Switchover.self, Drill.self, Maintenance.self, Guard.self]),
       CommandGroup(name: "Session", subcommands: [Sessions.self, Locks.self]),
     ])
 

@@ -185,13 +185,13 @@ _holdfast() {
     unset 'unparsed_words[0]'
     unparsed_words=("${unparsed_words[@]}")
     case "${subcommand}" in
-    init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|sessions|locks|help)
+    init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
         # Offer subcommand argument completions
         "_holdfast_${subcommand}"
         ;;
     *)
         # Offer subcommand completions
-        COMPREPLY+=($(compgen -W 'init config reload cluster doctor version status top events failovers clients ping report switchover drill maintenance sessions locks help' -- "${cur}"))
+        COMPREPLY+=($(compgen -W 'init config reload cluster doctor version status top events failovers clients ping report switchover drill maintenance guard sessions locks help' -- "${cur}"))
         ;;
     esac
 }
@@ -646,6 +646,80 @@ _holdfast_maintenance() {
         return
         ;;
     '--password-file')
+        __holdfast_add_completions -f
+        return
+        ;;
+    esac
+}
+
+_holdfast_guard() {
+    repeating_flags=()
+    non_repeating_flags=(--version -h --help)
+    repeating_options=()
+    non_repeating_options=()
+    __holdfast_offer_flags_options 0
+
+    # Offer subcommand / subcommand argument completions
+    local -r subcommand="${unparsed_words[0]}"
+    unset 'unparsed_words[0]'
+    unparsed_words=("${unparsed_words[@]}")
+    case "${subcommand}" in
+    start|stop)
+        # Offer subcommand argument completions
+        "_holdfast_guard_${subcommand}"
+        ;;
+    *)
+        # Offer subcommand completions
+        COMPREPLY+=($(compgen -W 'start stop' -- "${cur}"))
+        ;;
+    esac
+}
+
+_holdfast_guard_start() {
+    repeating_flags=()
+    non_repeating_flags=(--version -h --help)
+    repeating_options=()
+    non_repeating_options=(--config)
+    __holdfast_offer_flags_options 1
+
+    # Offer option value completions
+    case "${prev}" in
+    '--config')
+        __holdfast_add_completions -f
+        return
+        ;;
+    esac
+
+    # Offer positional completions
+    case "${positional_number}" in
+    1)
+        __holdfast_add_completions -f
+        return
+        ;;
+    esac
+}
+
+_holdfast_guard_stop() {
+    repeating_flags=()
+    non_repeating_flags=(--version -h --help)
+    repeating_options=()
+    non_repeating_options=(--config --timeout)
+    __holdfast_offer_flags_options 1
+
+    # Offer option value completions
+    case "${prev}" in
+    '--config')
+        __holdfast_add_completions -f
+        return
+        ;;
+    '--timeout')
+        return
+        ;;
+    esac
+
+    # Offer positional completions
+    case "${positional_number}" in
+    1)
         __holdfast_add_completions -f
         return
         ;;

@@ -67,6 +67,14 @@ function __holdfast_parse_tokens -S
             __holdfast_parse_subcommand 0 'planned' 'report' 'yes' 'json' 'socket=' 'password-file=' 'version' 'h/help'
         case 'maintenance'
             __holdfast_parse_subcommand 1 'json' 'socket=' 'password-file=' 'version' 'h/help'
+        case 'guard'
+            __holdfast_parse_subcommand 0 'version' 'h/help'
+            switch $unparsed_tokens[1]
+            case 'start'
+                __holdfast_parse_subcommand 1 'config=' 'version' 'h/help'
+            case 'stop'
+                __holdfast_parse_subcommand 1 'config=' 'timeout=' 'version' 'h/help'
+            end
         case 'sessions'
             __holdfast_parse_subcommand 0 'version' 'h/help'
             switch $unparsed_tokens[1]
@@ -164,6 +172,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "h
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'switchover' -d 'Promote a replica to master, for all hosts.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'drill' -d 'Run a real switchover and measure its impact.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'maintenance' -d 'Suspend fast failover while you restart Redis.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'guard' -d 'Make it safe to start and stop a Redis node.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'sessions' -d 'Inspect, revoke and maintain sessions.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'locks' -d 'List the locks that this host holds or waits for.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'help' -d 'Show subcommand help information.'
@@ -296,6 +305,19 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast maintenance" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast maintenance" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast maintenance" h help' -s 'h' -l 'help' -d 'Show help information.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard" version' -l 'version' -d 'Show the version.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard" h help' -s 'h' -l 'help' -d 'Show help information.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard" -eq 1' -fa 'start' -d 'Wait until a node can start without overwriting newer data.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard" -eq 1' -fa 'stop' -d 'Hand over a node\'s master role before it stops.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard start" -eq 1' -F
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard start" config' -l 'config' -d 'A file from \'holdfast init\', for the addresses and logins. (default: the daemon\'s)' -rF
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard start" version' -l 'version' -d 'Show the version.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard start" h help' -s 'h' -l 'help' -d 'Show help information.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard stop" -eq 1' -F
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard stop" config' -l 'config' -d 'A file from \'holdfast init\', for the addresses and logins. (default: the daemon\'s)' -rF
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard stop" timeout' -l 'timeout' -d 'When to give up, from 1s to 1d.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard stop" version' -l 'version' -d 'Show the version.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard stop" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast sessions" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast sessions" -eq 1' -fa 'list' -d 'List a user\'s sessions.'

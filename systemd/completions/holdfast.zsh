@@ -69,6 +69,7 @@ _holdfast() {
             'switchover:Promote a replica to master, for all hosts.'
             'drill:Run a real switchover and measure its impact.'
             'maintenance:Suspend fast failover while you restart Redis.'
+            'guard:Make it safe to start and stop a Redis node.'
             'sessions:Inspect, revoke and maintain sessions.'
             'locks:List the locks that this host holds or waits for.'
             'help:Show subcommand help information.'
@@ -77,7 +78,7 @@ _holdfast() {
         ;;
     arg)
         case "${words[1]}" in
-        init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|sessions|locks|help)
+        init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
             "_holdfast_${words[1]}" && ret=0
             ;;
         esac
@@ -425,6 +426,62 @@ _holdfast_maintenance() {
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_guard() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+        '(-): :->command'
+        '(-)*:: :->arg'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+    case "${state}" in
+    command)
+        local -ar subcommands=(
+            'start:Wait until a node can start without overwriting newer data.'
+            'stop:Hand over a node'\''s master role before it stops.'
+        )
+        _describe -V subcommand subcommands && ret=0
+        ;;
+    arg)
+        case "${words[1]}" in
+        start|stop)
+            "_holdfast_guard_${words[1]}" && ret=0
+            ;;
+        esac
+        ;;
+    esac
+
+    return "${ret}"
+}
+
+_holdfast_guard_start() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':redis.conf:_files'
+        '--config[A file from '\''holdfast init'\'', for the addresses and logins. (default\: the daemon'\''s)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_guard_stop() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':redis.conf:_files'
+        '--config[A file from '\''holdfast init'\'', for the addresses and logins. (default\: the daemon'\''s)]:path:_files'
+        '--timeout[When to give up, from 1s to 1d.]:duration:'
         '--version[Show the version.]'
         '(-h --help)'{-h,--help}'[Show help information.]'
     )

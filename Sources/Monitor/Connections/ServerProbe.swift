@@ -37,7 +37,8 @@ package struct ServerProbe: Sendable {
     }
   }
 
-  private static let timeoutMilliseconds: Int64 = 5000
+  /// The limit for connecting, and for each exchange other than a transfer's.
+  package var timeoutMilliseconds: Int64 = 5000
 
   private let credentials: Credentials?
   private let tls: TLS?
@@ -60,7 +61,29 @@ package struct ServerProbe: Sendable {
     do throws(ConnectionError) {
       let connection = try await connect(to: address, limits: RESPConnection.monitorLimits)
       defer { connection.close() }
-      return try await connection.ask(commands, timeoutMilliseconds: Self.timeoutMilliseconds)
+      return try await connection.ask(commands, timeoutMilliseconds: timeoutMilliseconds)
+    } catch {
+      throw Failure(cause: error.failure)
+    }
+  }
+
+  /// Reads what a sentinel knows about a master, its replicas and the other sentinels.
+  package func poll(sentinel address: NodeAddress, masterName: String) async throws(Failure)
+    -> SentinelPoll
+  {
+    let commands = SentinelPoll.commands(masterName: masterName, withLists: true)
+    let replies = try await ask(SentinelPoll.handshake + commands, at: address)
+    do throws(ConnectionError) {
+      return try SentinelPoll(address: address, replies: replies)
+    } catch {
+      throw Failure(cause: error.failure)
+    }
+  }
+
+  /// Parses the replies to `INFO server` and `INFO replication`.
+  package static func identity(in replies: [RESPValue]) throws(Failure) -> NodeIdentity {
+    do throws(ConnectionError) {
+      return try NodeIdentity(replies: replies)
     } catch {
       throw Failure(cause: error.failure)
     }
@@ -79,13 +102,13 @@ package struct ServerProbe: Sendable {
     to address: NodeAddress, limits: ScanLimits
   ) async throws(ConnectionError) -> RESPConnection {
     let connection = try await RESPConnection.connect(
-      to: address, tls: tls, names: names, timeoutMilliseconds: Self.timeoutMilliseconds,
+      to: address, tls: tls, names: names, timeoutMilliseconds: timeoutMilliseconds,
       group: MultiThreadedEventLoopGroup.singleton, limits: limits)
     guard let credentials else { return connection }
     do throws(ConnectionError) {
       let replies = try await connection.ask(
         [["AUTH", credentials.username ?? "default", credentials.password]],
-        timeoutMilliseconds: Self.timeoutMilliseconds)
+        timeoutMilliseconds: timeoutMilliseconds)
       if case .error(let message)? = replies.first { throw ConnectionError.classify(message) }
       return connection
     } catch {

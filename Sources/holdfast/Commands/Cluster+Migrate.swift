@@ -2,6 +2,7 @@
 import ArgumentParser
 import Glibc
 import Migration
+import Setup
 import Wording
 
 extension Cluster {
@@ -54,13 +55,15 @@ extension Cluster {
     func run() async throws {
       var request = MigrationRequest(addresses: addresses)
       request.configurationFile = config
-      request.environment = Self.environment
+      request.environment = processEnvironment
       request.username = clusterUsername
       request.passwordFile = clusterPasswordFile
       request.overrides = clusterSet.map(Self.assignment)
       request.isDryRun = dryRun
       do {
         try await Self.migrate(request)
+      } catch let error as SetupError {
+        throw Failure(error.description)
       } catch let error as MigrationError {
         switch error.kind {
         case .usage: throw ValidationError(error.description)
@@ -93,17 +96,6 @@ extension Cluster {
     private static func assignment(_ text: String) -> (key: String, value: String) {
       let key = text.prefix { $0 != "=" }
       return (String(key), String(text[key.endIndex...].dropFirst()))
-    }
-
-    private static var environment: [String: String] {
-      var variables: [String: String] = [:]
-      var entry = environ
-      while let text = entry.pointee {
-        let (name, value) = assignment(String(cString: text))
-        variables[name] = value
-        entry += 1
-      }
-      return variables
     }
   }
 }

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 import event_check
+from guarded_events import GUARDED_EVENTS, LOST_MAJORITY, cold_start
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
 from hostlab.oracle import LOST, Symptoms
@@ -33,6 +34,13 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
               for name, event in reversed(EVENTS.items())}
     yield from events.items()
     yield "clean restart, ACLs", Case(events["clean restart"].check, replace(plain, uses_acls=True))
+    for name, event in GUARDED_EVENTS.items():
+        yield f"guarded {name}", Case(partial(event_check.check, event), plain)
+    yield "guarded clean restart, TLS and ACLs", Case(
+        partial(event_check.check, GUARDED_EVENTS["clean restart"]), secured)
+    yield "guarded cold start", Case(cold_start, plain)
+    if plain.is_cluster:
+        yield "guarded crash of two masters", Case(partial(event_check.check, LOST_MAJORITY), plain)
     yield "false alarms", Case(false_alarms, plain)
     yield "false alarms, TLS and ACLs", Case(false_alarms, secured)
     yield "false alarms, asynchronous", Case(partial(false_alarms, is_durable=False), small, NO_DURABILITY)
@@ -61,6 +69,8 @@ CASES = {f"{mode}: {name}": case for mode in ("sentinel", "cluster") for name, c
 # The full tier's selection: each kind of event and control on at least one topology. The slowest come first.
 QUICK = (
     "sentinel: rolling reboot",
+    "sentinel: guarded clean restart, TLS and ACLs",
+    "cluster: guarded crash and restart, busy disk",
     "sentinel: false alarms",
     "cluster: false alarms, asynchronous",
     "sentinel: partition, asynchronous",

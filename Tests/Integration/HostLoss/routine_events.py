@@ -65,7 +65,7 @@ def switch_over(stage: Stage) -> None:
     stage.hold()
 
 
-def _let_disk_fall_behind(stage: Stage) -> Callable[[], None]:
+def let_disk_fall_behind(stage: Stage) -> Callable[[], None]:
     """Returns a crash that leaves the latest writes out of the append-only file, as a slow fsync would."""
     sizes = {path: path.stat().st_size for path in stage.lab.directory_of(stage.master).glob("*/*.incr.aof")}
     wait_for_writes([stage.app], UNWRITTEN_SECONDS)
@@ -79,7 +79,7 @@ def _let_disk_fall_behind(stage: Stage) -> Callable[[], None]:
 
 
 def crash_and_restart(stage: Stage, is_disk_busy: bool = False) -> None:
-    crash = _let_disk_fall_behind(stage) if is_disk_busy else stage.master.kill
+    crash = let_disk_fall_behind(stage) if is_disk_busy else stage.master.kill
     with stage.immediately():
         crash()
         time.sleep(RESTART_SECONDS)
@@ -88,7 +88,7 @@ def crash_and_restart(stage: Stage, is_disk_busy: bool = False) -> None:
 
 
 def crash_and_restart_later(stage: Stage) -> None:
-    _let_disk_fall_behind(stage)()
+    let_disk_fall_behind(stage)()
     stage.hold(DELAYED_RESTART_SECONDS)
     stage.lab.launch(stage.master)
 

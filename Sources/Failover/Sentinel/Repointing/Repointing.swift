@@ -39,7 +39,7 @@ package struct Repointing: Sendable, Equatable {
 
   /// A partial resync only appends to the replica's data. A full one replaces that data, which may
   /// be the best copy left (`replication.c`, `masterTryPartialResynchronization`).
-  private static func whyFullResync(of node: NodeIdentity, from master: NodeIdentity) -> String? {
+  package static func whyFullResync(of node: NodeIdentity, from master: NodeIdentity) -> String? {
     guard let shared = master.sharedOffset(with: node) else {
       return "the new master has a different replication history"
     }

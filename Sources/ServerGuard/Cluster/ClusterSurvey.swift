@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// What a cluster's nodes report, and what follows from it for one master.
+struct ClusterSurvey {
+  enum StartVerdict: Equatable {
+    /// Another node has the slots, so this one becomes a replica when it rejoins.
+    case rejoin
+    /// Every replica has restarted too.
+    case startAsMaster
+    /// The cluster has failed to elect this replica. Without a majority, it needs a takeover.
+    case promote(NodeAddress, hasMajority: Bool)
+    case wait(String)
+  }
+
+  /// The guarded node, as it last saved itself.
+  let own: ClusterNode
+  /// The tables of the nodes that know the guarded one.
+  let tables: [NodeAddress: ClusterNodeTable]
+  /// The nodes by ID. Each node's own line takes precedence.
+  private var nodes: [String: ClusterNode] = [:]
+
+  init(own: ClusterNode, saved: ClusterNodeTable, tables: [NodeAddress: ClusterNodeTable]) {
+    self.own = own
+    self.tables = tables.filter { $0.value.nodes.contains { $0.id == own.id } }
+    let ordered = self.tables.keys.distinct.compactMap { tables[$0] }
+    // A silent node counts as a replica if any table says so.
+    for node in ordered.flatMap(\.nodes) + saved.nodes
+    where nodes[node.id] == nil || node.masterID == own.id && nodes[node.id]?.masterID != own.id {
+      nodes[node.id] = node
+    }
+    for address in self.tables.keys.distinct {
+      guard var node = tables[address]?.myself else { continue }
+      // A node may not know the address under which others reach it.
+      if node.address.flatMap({ tables[$0]?.myself?.id }) != node.id { node.address = address }
+      nodes[node.id] = node
+    }
+  }
+
+  var ownAddress: NodeAddress? { nodes[own.id]?.address }
+
+  var replicas: [NodeAddress] { followers.compactMap(\.address).distinct }
+
+  private var followers: [ClusterNode] { nodes.values.filter { $0.masterID == own.id } }
+
+  private var masters: [ClusterNode] { nodes.values.filter { !$0.slots.isEmpty } }
+
+  private func isAnswering(_ node: ClusterNode) -> Bool {
+    node.address.flatMap { tables[$0]?.myself?.id } == node.id
+  }
+
+  /// Whether enough masters answer for an election.
+  var hasMajority: Bool { 2 * masters.count(where: isAnswering) > masters.count }
+
+  /// Whether the node's slots all belong to later epochs in a table. That is final, because the
+  /// highest epoch wins wherever the two claims meet.
+  func isReplaced(in table: ClusterNodeTable) -> Bool {
+    table.nodes.filter { $0.id != own.id && $0.epoch > own.epoch }
+      .reduce(own.slots) { $0.subtracting($1.slots) }.isEmpty
+  }
+
+  /// The answering replicas that can be promoted. Those on other hosts come first, and among them
+  /// those whose host has the fewest masters.
+  var successors: [NodeAddress] {
+    func rank(_ replica: NodeAddress) -> Int {
+      replica.host == ownAddress?.host ? .max : masters.count { $0.address?.host == replica.host }
+    }
+    return followers.filter { $0.allowsFailover && isAnswering($0) }.compactMap(\.address).distinct
+      .sorted { rank($0) < rank($1) }
+  }
+
+  /// - Parameters:
+  ///   - reports: Those of ``replicas``.
+  ///   - electionTime: How long after losing its master a replica may still be elected normally.
+  func startVerdict(_ reports: Answers<NodeReport>, electionTime: Duration) -> StartVerdict {
+    if tables.values.contains(where: isReplaced) {
+      let late = replicas.first { tables[$0] != nil && reports[$0]?.hasReplicated == true }
+      return late.map { .wait("replica \($0) does not follow the new master yet") } ?? .rejoin
+    }
+    guard let reason = reports.whyMasterMustWait(for: replicas) else { return .startAsMaster }
+    // Only if every replica answers is it certain that none has won an election unseen.
+    let all = replicas.compactMap { reports[$0] }
+    let holders = all.filter(\.hasReplicated)
+    guard all.count == followers.count, followers.allSatisfy(isAnswering),
+      holders.allSatisfy({ $0.linkDownTime >= electionTime }),
+      let highest = holders.map(\.identity.offset).max(),
+      let best = successors.first(where: {
+        reports[$0]?.hasReplicated == true && reports[$0]?.identity.offset == highest
+      })
+    else { return .wait(reason) }
+    return .promote(best, hasMajority: hasMajority)
+  }
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Glibc
+import NIOCore
+import Settings
+
+/// A node's `redis.conf`, with the files that it includes.
+struct NodeFile: Sendable {
+  private static let bytesMax = 16 << 20
+  private static let filesMax = 256
+
+  let path: String
+  /// The arguments of each directive's last occurrence.
+  private var directives: [String: [String]] = [:]
+  private var directory = "."
+  private var fileCount = 0
+
+  init(path: String) throws {
+    self.path = path
+    try include(path)
+    guard directives["sentinel"] == nil else {
+      throw GuardError("\(path) configures a sentinel. Name the Redis node's file.")
+    }
+  }
+
+  subscript(name: String) -> String? { directives[name]?.first.flatMap { $0.isEmpty ? nil : $0 } }
+
+  var isCluster: Bool { self["cluster-enabled"]?.lowercased() == "yes" }
+
+  var isReplica: Bool { directives["replicaof"]?.last.flatMap { Int($0) } != nil }
+
+  /// Resolves a path as Redis does, which changes to `dir` as soon as it reads that directive.
+  func inDataDirectory(_ name: String) -> String {
+    name.hasPrefix("/") ? name : "\(directory)/\(name)"
+  }
+
+  /// Whether Sentinel means this node by an address.
+  func isOwn(_ address: NodeAddress) -> Bool {
+    let announcedPort = self["replica-announce-port"].flatMap { Int($0) }.flatMap {
+      $0 > 0 ? $0 : nil
+    }
+    let isListening = [self["port"] ?? "6379", self["tls-port"]].contains("\(address.port)")
+    let isAnnounced = announcedPort.map { $0 == address.port } ?? isListening
+    if isAnnounced, self["replica-announce-ip"] == address.host { return true }
+    guard isListening || isAnnounced, let ip = Self.resolve(address.host) else { return false }
+    if isAnnounced, self["replica-announce-ip"].flatMap(Self.resolve) == ip { return true }
+    let bound = (directives["bind"] ?? ["*"]).map { String($0.drop { $0 == "-" }) }
+    return bound.contains {
+      ["*", "0.0.0.0", "::", "::*"].contains($0) ? Self.isLocal(ip) : Self.resolve($0) == ip
+    }
+  }
+
+  /// Whether a name or an IP address belongs to this host.
+  static func isLocal(_ host: String) -> Bool {
+    guard let ip = resolve(host), let devices = try? System.enumerateDevices() else { return false }
+    return ip.hasPrefix("127.") || devices.contains { $0.address?.ipAddress == ip }
+  }
+
+  private static func resolve(_ host: String) -> String? {
+    try? SocketAddress.makeAddressResolvingHost(host, port: 0).ipAddress
+  }
+
+  /// Appends a directive, which overrides earlier ones. `CONFIG REWRITE` removes duplicates.
+  func appendReplicaOf(_ master: NodeAddress) throws {
+    guard master.host.allSatisfy({ $0.isLetter || $0.isNumber || ".:-_%".contains($0) }) else {
+      throw GuardError("The sentinels name a master with the invalid address \(master).")
+    }
+    func failure(_ code: Int32) -> GuardError {
+      GuardError("Cannot add replicaof to \(path): \(String(cString: strerror(code))).")
+    }
+    let descriptor = open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
+    guard descriptor >= 0 else { throw failure(errno) }
+    defer { close(descriptor) }
+    let size = lseek(descriptor, 0, SEEK_END)
+    let line = "\nreplicaof \(master.host) \(master.port)\n"
+    let count = write(descriptor, line, line.utf8.count)
+    guard count != line.utf8.count else { return }
+    let error = failure(count < 0 ? errno : ENOSPC)
+    // Redis would reject half a line.
+    _ = ftruncate(descriptor, size)
+    throw error
+  }
+
+  static func lines(of path: String) throws -> [Substring] {
+    do throws(Files.Failure) {
+      let bytes = try Files.read(path, bytesMax: bytesMax).bytes
+      return bytes.split(separator: UInt8(ascii: "\n")).map {
+        Substring(decoding: $0, as: UTF8.self)
+      }
+    } catch {
+      throw GuardError("Cannot read \(path): \(error.reason)")
+    }
+  }
+
+  private mutating func include(_ file: String) throws {
+    fileCount += 1
+    guard fileCount <= Self.filesMax else {
+      throw GuardError("\(path) includes more than \(Self.filesMax) files. Check it for a cycle.")
+    }
+    for line in try Self.lines(of: file) where line.first != "#" {
+      let words = Self.arguments(of: line)
+      guard words.count > 1 else { continue }
+      let name = words[0].lowercased()
+      switch name {
+      case "dir": directory = inDataDirectory(words[1])
+      case "include": for match in Self.expand(inDataDirectory(words[1])) { try include(match) }
+      default:
+        let current = name.hasPrefix("slave") ? "replica\(name.dropFirst(5))" : name
+        directives[current] = Array(words.dropFirst())
+      }
+    }
+  }
+
+  private static func expand(_ pattern: String) -> [String] {
+    guard pattern.contains(where: { "*?[".contains($0) }) else { return [pattern] }
+    var found = glob_t()
+    defer { globfree(&found) }
+    guard glob(pattern, 0, nil, &found) == 0 else { return [] }
+    return (0..<Int(found.gl_pathc)).compactMap { found.gl_pathv[$0].map { String(cString: $0) } }
+  }
+
+  /// Splits a line at blanks outside quotes. `CONFIG REWRITE` escapes non-ASCII bytes as `\xHH`.
+  static func arguments(of line: Substring) -> [String] {
+    let (double, single, backslash) = (UInt8(ascii: "\""), UInt8(ascii: "'"), UInt8(ascii: "\\"))
+    var rest = Array(line.utf8).drop { $0 <= 0x20 }
+    var words: [String] = []
+    while !rest.isEmpty {
+      var word: [UInt8] = []
+      var quote: UInt8?
+      while let byte = rest.popFirst(), byte != quote, quote != nil || byte > 0x20 {
+        if quote == nil, byte == double || byte == single {
+          quote = byte
+        } else if byte == backslash, quote == double || quote == single && rest.first == single {
+          let escaped = rest.popFirst() ?? backslash
+          let digits = escaped == UInt8(ascii: "x") ? rest.prefix(2) : []
+          let coded = UInt8(String(decoding: digits, as: UTF8.self), radix: 16)
+          if coded != nil { rest = rest.dropFirst(2) }
+          word.append(coded ?? escaped)
+        } else {
+          word.append(byte)
+        }
+      }
+      words.append(String(decoding: word, as: UTF8.self))
+      rest = rest.drop { $0 <= 0x20 }
+    }
+    return words
+  }
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+import Settings
+import Setup
+
+struct GuardError: Error, CustomStringConvertible {
+  let description: String
+
+  init(_ description: String) { self.description = description }
+}
+
+/// The result of one attempt to prepare a start or a stop, with a message for the operator.
+enum Attempt {
+  case done(String)
+  case waiting(String)
+}
+
+/// The guard's steps on one topology.
+protocol GuardedTopology: Sendable {
+  func prepareStart() async throws -> Attempt
+  /// Throws if further attempts would not help.
+  func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt
+}
+
+/// Keeps a Redis node from stopping as a master, and from returning as one with older data.
+package struct NodeGuard: Sendable {
+  /// The node's file or Holdfast's settings cannot be used.
+  package struct ConfigurationError: Error, CustomStringConvertible {
+    package let description: String
+
+    init(_ cause: any Error) { description = "\(cause)" }
+  }
+
+  /// A file in the data directory that allows one start without any check.
+  package static let overrideName = "holdfast-force-start"
+
+  private static let retryInterval = Duration.milliseconds(250)
+  private static let reminderInterval = Duration.seconds(30)
+
+  private let node: NodeFile
+  /// A failure is reported late, so that the override works with invalid settings too.
+  private let topology: Result<any GuardedTopology, ConfigurationError>
+  private let log: @Sendable (String) -> Void
+
+  package init(
+    nodeFile: String, settingsFile: String?, _ environment: [String: String],
+    log: @escaping @Sendable (String) -> Void
+  ) throws {
+    let node = try Result { try NodeFile(path: nodeFile) }.mapError(ConfigurationError.init).get()
+    (self.node, self.log) = (node, log)
+    topology = Result { try Self.topology(of: node, settingsFile, environment) }
+      .mapError(ConfigurationError.init)
+  }
+
+  private static func topology(
+    of node: NodeFile, _ settingsFile: String?, _ environment: [String: String]
+  ) throws -> any GuardedTopology {
+    let settings = try Settings.load(file: settingsFile, environment: environment, flags: [])
+    let (redis, sentinel) = (settings.redis, settings.sentinel)
+    guard redis.address == nil else {
+      throw GuardError("The guard needs Sentinel or a cluster, but redis.address is set.")
+    }
+    guard node.isCluster == settings.cluster.isEnabled else {
+      throw GuardError(
+        "Only one of \(node.path) and Holdfast's configuration is for a cluster. Check --config.")
+    }
+    let login = try ServerAccess.login(redis.username, redis.passwordFile, "redis.passwordFile")
+    let nodes = Servers(try ServerAccess.probe(login, redis.tls, redis.addressMap))
+    if node.isCluster {
+      return ClusterGuard(
+        file: node, seeds: settings.cluster.addresses, usesTLS: redis.tls.enabled, nodes: nodes)
+    } else {
+      guard NodeFile.isLocal("127.0.0.1") else {
+        throw GuardError("Cannot list this host's addresses. Allow AF_NETLINK in the unit.")
+      }
+      let login =
+        try ServerAccess.login(sentinel.username, sentinel.passwordFile, "sentinel.passwordFile")
+      return SentinelGuard(
+        file: node, masterName: sentinel.master, seeds: sentinel.addresses, nodes: nodes,
+        sentinels: Servers(try ServerAccess.probe(login, sentinel.tls, redis.addressMap)))
+    }
+  }
+
+  /// Returns when the node may start. Only the override bounds the wait, because no amount of
+  /// silence proves that a replica has lost its data.
+  package func beforeStart() async throws -> String {
+    let overridePath = node.inDataDirectory(Self.overrideName)
+    let advice = "To start anyway, which can lose writes, create \(overridePath)."
+    return try await repeating(until: nil, reminder: advice) {
+      if unlink(overridePath) == 0 {
+        return .done("Skipping the checks once, because \(overridePath) existed.")
+      }
+      let unlinkError = errno
+      if access(overridePath, F_OK) == 0, unlinkError != ENOENT {
+        return .waiting("cannot remove \(overridePath): \(String(cString: strerror(unlinkError)))")
+      }
+      return try await topology.get().prepareStart()
+    }
+  }
+
+  package func beforeStop(timeout: Duration) async throws -> String {
+    let (topology, deadline) = (try topology.get(), ContinuousClock.now + timeout)
+    do {
+      return try await repeating(until: deadline, reminder: nil) {
+        try await topology.handOver(until: deadline)
+      }
+    } catch {
+      throw GuardError("The handover did not finish: \(error).")
+    }
+  }
+
+  private func repeating(
+    until deadline: ContinuousClock.Instant?, reminder: String?,
+    _ attempt: () async throws -> Attempt
+  ) async throws -> String {
+    var logged: Set<String> = []
+    var remindedAt = ContinuousClock.now
+    while true {
+      switch try await attempt() {
+      case .done(let message): return message
+      case .waiting(let reason):
+        if let deadline, .now >= deadline { throw GuardError(reason) }
+        let isReminderDue = remindedAt.duration(to: .now) >= Self.reminderInterval
+        if isReminderDue { (logged, remindedAt) = ([], .now) }
+        if logged.insert(reason).inserted { log("Waiting: \(reason).") }
+        if isReminderDue, let reminder { log(reminder) }
+        try await Task.sleep(for: Self.retryInterval)
+      }
+    }
+  }
+}

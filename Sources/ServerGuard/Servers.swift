@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Monitor
+import RESP
+
+/// Queries the nodes or the sentinels of a deployment.
+struct Servers: Sendable {
+  /// A connection that never reconnects. Sentinel closes a node's connections when it changes the
+  /// node's role, so a late command cannot override its decision.
+  struct Connection: Sendable {
+    let address: NodeAddress
+    fileprivate let transfer: ServerProbe.Transfer
+
+    func report() async throws -> NodeReport {
+      let replies = try await ask([["INFO", "server"], ["INFO", "replication"]])
+      let identity = try ServerProbe.identity(in: replies)
+      func number(_ name: StaticString) -> Int32? {
+        replies[1].infoField(name).flatMap { Int32($0) }
+      }
+      // A link that was never up shows -1 or, before Redis 7.0, the seconds since 1970.
+      let down = number("master_link_down_since_seconds") ?? 0
+      let wasNeverLinked = down < 0 || down > 1_000_000_000
+      return NodeReport(
+        identity: identity, hasReplicated: !wasNeverLinked || number("repl_backlog_histlen") != 0,
+        linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down))
+    }
+
+    /// Throws a ``GuardError`` unless the command succeeds.
+    func require(_ command: String...) async throws {
+      let name = command.prefix(2).joined(separator: " ")
+      let reason: String
+      do throws(ServerProbe.Failure) {
+        guard case .error(let text)? = try await ask([command]).first else { return }
+        reason = text
+      } catch {
+        reason = error.cause.reason
+      }
+      throw GuardError("\(name) failed on \(address): \(reason)")
+    }
+
+    private func ask(_ commands: [[String]]) async throws(ServerProbe.Failure) -> [RESPValue] {
+      try await transfer.ask(
+        commands.map { $0.map { Array($0.utf8) } }, timeoutMilliseconds: timeoutMilliseconds)
+    }
+  }
+
+  private static let timeoutMilliseconds: Int64 = 1000
+  /// How often a handover checks its progress.
+  static let pollInterval = Duration.milliseconds(10)
+  /// Bounds the connections of one query.
+  private static let countMax = 256
+
+  private(set) var probe: ServerProbe
+
+  init(_ probe: ServerProbe) {
+    self.probe = probe
+    self.probe.timeoutMilliseconds = Self.timeoutMilliseconds
+  }
+
+  func connect(to address: NodeAddress) async throws -> Connection {
+    do throws(ServerProbe.Failure) {
+      return Connection(address: address, transfer: try await probe.beginTransfer(with: address))
+    } catch {
+      throw GuardError("cannot connect to \(address): \(error.cause.reason)")
+    }
+  }
+
+  func connect(to addresses: [NodeAddress]) async -> Answers<Connection> {
+    await each(addresses) {
+      Connection(address: $0, transfer: try await probe.beginTransfer(with: $0))
+    }
+  }
+
+  func reports(of addresses: [NodeAddress]) async -> Answers<NodeReport> {
+    await each(addresses) {
+      try await Connection(address: $0, transfer: probe.beginTransfer(with: $0)).report()
+    }
+  }
+
+  /// Runs a query concurrently, so that dead hosts cost one timeout together.
+  func each<Value>(
+    _ addresses: [NodeAddress], _ query: @escaping @Sendable (NodeAddress) async throws -> Value
+  ) async -> Answers<Value> {
+    await withTaskGroup(of: (NodeAddress, Value?, ProbeFailure?).self) { group in
+      var (answers, waiting) = (Answers<Value>(), addresses.distinct[...])
+      var runningCount = 0
+      while true {
+        while runningCount < Self.countMax, let address = waiting.popFirst() {
+          runningCount += 1
+          group.addTask {
+            do {
+              return (address, try await query(address), nil)
+            } catch {
+              return (
+                address, nil, (error as? ServerProbe.Failure)?.cause ?? .malformed("\(error)")
+              )
+            }
+          }
+        }
+        guard let (address, value, failure) = await group.next() else { return answers }
+        runningCount -= 1
+        (answers.values[address], answers.failures[address]) = (value, failure)
+      }
+    }
+  }
+
+  /// Queries the seeds, and then the other servers that their answers mention.
+  func discover<Value>(
+    from seeds: [NodeAddress], peers: (Value) -> [NodeAddress],
+    _ query: @escaping @Sendable (NodeAddress) async throws -> Value
+  ) async -> Answers<Value> {
+    let first = await each(seeds, query)
+    var all = await each(Array(Set(first.values.values.flatMap(peers)).subtracting(seeds)), query)
+    all.values.merge(first.values) { $1 }
+    all.failures.merge(first.failures) { $1 }
+    return all
+  }
+}
+
+extension Servers.Connection {
+  private static let catchUpTime = Duration.milliseconds(100)
+
+  /// Whether this replica promptly has all that its master had in `master`'s report.
+  func catchesUp(with master: NodeIdentity) async -> Bool {
+    let deadline = ContinuousClock.now + Self.catchUpTime
+    while let replica = try? await report().identity, replica.isLinkedToMaster,
+      replica.replicationID == master.replicationID
+    {
+      if replica.offset >= master.offset { return true }
+      guard .now < deadline else { break }
+      try? await Task.sleep(for: Servers.pollInterval)
+    }
+    return false
+  }
+}
