@@ -42,7 +42,7 @@ class Here:
 
     def text(self, text):
         # Example addresses must never be contacted, nor the host's configuration replaced.
-        text = re.sub(r"holdfast init( +[\w.]+:2?6379)*", lambda _: self.init, text)
+        text = re.sub(r"holdfast init( +[\w.]+:2?6379)*( +--output +/etc/\S+)?", lambda _: self.init, text)
         for name, here in self.names.items():
             text = text.replace(name, here)
         return re.sub(r"/etc/holdfast/([\w.-]+)", lambda found: self.file(found[1]), text)
