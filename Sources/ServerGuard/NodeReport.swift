@@ -14,7 +14,7 @@ struct Answers<Value: Sendable>: Sendable {
   var values: [NodeAddress: Value] = [:]
   var failures: [NodeAddress: ProbeFailure] = [:]
 
-  subscript(address: NodeAddress?) -> Value? { address.flatMap { values[$0] } }
+  subscript(address: NodeAddress) -> Value? { values[address] }
 
   /// Describes why a server is missing from ``values``.
   func silence(of address: NodeAddress) -> String {

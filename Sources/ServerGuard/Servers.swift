@@ -59,22 +59,22 @@ struct Servers: Sendable {
 
   func connect(to address: NodeAddress) async throws -> Connection {
     do throws(ServerProbe.Failure) {
-      return Connection(address: address, transfer: try await probe.beginTransfer(with: address))
+      return try await open(address)
     } catch {
       throw GuardError("cannot connect to \(address): \(error.cause.reason)")
     }
   }
 
   func connect(to addresses: [NodeAddress]) async -> Answers<Connection> {
-    await each(addresses) {
-      Connection(address: $0, transfer: try await probe.beginTransfer(with: $0))
-    }
+    await each(addresses) { try await open($0) }
   }
 
   func reports(of addresses: [NodeAddress]) async -> Answers<NodeReport> {
-    await each(addresses) {
-      try await Connection(address: $0, transfer: probe.beginTransfer(with: $0)).report()
-    }
+    await each(addresses) { try await open($0).report() }
+  }
+
+  private func open(_ address: NodeAddress) async throws(ServerProbe.Failure) -> Connection {
+    Connection(address: address, transfer: try await probe.beginTransfer(with: address))
   }
 
   /// Runs a query concurrently, so that dead hosts cost one timeout together.

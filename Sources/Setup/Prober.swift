@@ -20,13 +20,9 @@ struct Prober: Sendable {
     _ role: SetupRequest.Role?, login: SetupRequest.Login, tls: TLS?, map: AddressMap = AddressMap()
   ) throws(SetupError) {
     var credentials: Credentials?
-    if let role, let file = login.passwordFile {
-      do throws(SecretFileError) {
-        credentials = Credentials(username: login.username, password: try SecretFile(file).read())
-      } catch {
-        // The path is not quoted, because people pass the password itself by mistake.
-        throw SetupError("Cannot use --\(role.rawValue)-password-file: \(error.reason).")
-      }
+    if let role {
+      credentials = try ServerAccess.login(
+        login.username, login.passwordFile, "--\(role.rawValue)-password-file")
     }
     self.role = role
     self.map = map

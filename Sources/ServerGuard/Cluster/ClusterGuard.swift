@@ -34,7 +34,7 @@ struct ClusterGuard: GuardedTopology {
         return .waiting("\(error)")
       }
       _ = try await waitForReplacement(survey, until: .now + Self.failoverTime)
-      return .waiting("the cluster elected no master, so replica \(replica) was told to take over")
+      return .waiting("no election succeeded, so the guard sent CLUSTER FAILOVER to \(replica)")
     }
   }
 

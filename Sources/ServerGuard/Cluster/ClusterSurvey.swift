@@ -24,7 +24,7 @@ struct ClusterSurvey {
     self.own = own
     self.tables = tables.filter { $0.value.nodes.contains { $0.id == own.id } }
     let ordered = self.tables.keys.distinct.compactMap { tables[$0] }
-    // A silent node counts as a replica if any table says so.
+    // A silent node could hold newer data, so one table that lists it as a replica is enough.
     for node in ordered.flatMap(\.nodes) + saved.nodes
     where nodes[node.id] == nil || node.masterID == own.id && nodes[node.id]?.masterID != own.id {
       nodes[node.id] = node
