@@ -57,6 +57,8 @@ import Testing
         let reply = try other.run("REGENERATE", ids[index])
         ids[index] = try #require(reply["id"].text)
       }
+      // A logout by an unnamed app must not hide the loss from the retry.
+      if survivors.isEmpty, seed.isMultiple(of: 8) { try unnamed.run("LOGOUTALL", "ann") }
       try retry(pending, rig)
       #expect(
         try ids.indices.filter { try other.run("GET", ids[$0]).word == "answer" } == survivors)

@@ -99,10 +99,16 @@ struct RevocationRetry: Procedure {
       return apply(logout) { $0.revokeMembers(from: 0) }
     }
     let marker = RedisCall.command("EXISTS", [keys.logoutMarker(ofUser: logout.user)])
-    return readEpochs(of: logout.user, along: [marker]) { work, found in
-      let (stored, hasMarker) = (work.flow.epochs.ofUser ?? [], found == [.integer(1)])
+    let result = RedisCall.command(
+      "EXISTS", [keys.once(logout.current, beside: keys.index(ofUser: logout.user))])
+    return readEpochs(of: logout.user, along: [marker, result]) { work, found in
+      let (stored, hasMarker) = (work.flow.epochs.ofUser ?? [], found.first == .integer(1))
       if hasMarker, logout.former.isEmpty || stored != logout.former {
-        return work.apply(logout) { $0.revokeMembers(from: 0) }
+        // A later logout leaves the same marker, but does not revoke the adopted copies.
+        let hasSurvived =
+          logout.former.isEmpty || stored == logout.current || found.last == .integer(1)
+        return hasSurvived
+          ? work.apply(logout) { $0.revokeMembers(from: 0) } : work.applyLost(logout)
       }
       guard !hasMarker, !logout.spared.isEmpty else { return work.applyLost(logout) }
       // Restoring the marker replaces any epoch, also that of the spared session's new adoption.
