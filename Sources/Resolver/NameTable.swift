@@ -7,11 +7,14 @@ package struct ResolveError: Error, Sendable, Equatable, CustomStringConvertible
   package let name: String
   /// The message from gai_strerror(3).
   package let reason: String
+  /// Whether the resolver answered that the name does not exist, as opposed to failing.
+  package let isNameUnknown: Bool
 
   /// Creates an error.
-  package init(name: String, reason: String) {
+  package init(name: String, reason: String, isNameUnknown: Bool = false) {
     self.name = name
     self.reason = reason
+    self.isNameUnknown = isNameUnknown
   }
 
   /// A message with the name and the reason.

@@ -4,6 +4,9 @@ import NIOCore
 
 /// The system's resolver: /etc/hosts, DNS, and whatever else nsswitch.conf(5) names.
 package enum SystemLookUp {
+  /// `EAI_NODATA`, a GNU extension that Swift does not import.
+  private static let noData: CInt = -5
+
   /// All addresses of the name, in the order that getaddrinfo(3) gives them, with port 0. Blocks.
   package static func addresses(of name: String) -> Result<[SocketAddress], ResolveError> {
     var hints = addrinfo()
@@ -13,7 +16,9 @@ package enum SystemLookUp {
     guard code == 0 else {
       let text = code == EAI_SYSTEM ? strerror(errno).map { UnsafePointer($0) } : gai_strerror(code)
       let reason = text.map { String(cString: $0) } ?? "error \(code)"
-      return .failure(ResolveError(name: name, reason: reason))
+      return .failure(
+        ResolveError(
+          name: name, reason: reason, isNameUnknown: [EAI_NONAME, noData].contains(code)))
     }
     defer { freeaddrinfo(list) }
     var found: [SocketAddress] = []

@@ -25,6 +25,23 @@ struct AddressMoveTests {
   }
 
   @Test(
+    "A new server at the last address of a deleted name is not used",
+    .enabled(if: Namespace.isAllowed, Namespace.comment))
+  func nameIsDeleted() async throws {
+    try await Self.withName(at: Self.first, resolver: nil) { host, daemon, old, new in
+      let port = try #require(
+        try await old.command("INFO", "server").infoField("tcp_port").flatMap { Int($0) })
+      try host.set([:])
+      _ = try? await old.command("SHUTDOWN", "NOSAVE")
+      try await Self.withRedis(Self.first, port) { foreign in
+        try await daemon.waitForLog("another process answers at its last known address")
+        try host.set(["redis.test": Self.second])
+        try await Self.expectWrites(by: daemon, at: new, notAt: foreign)
+      }
+    }
+  }
+
+  @Test(
     "A name with several addresses stays with the node in use",
     .enabled(if: Namespace.isAllowed, Namespace.comment))
   func severalAddresses() async throws {
@@ -119,13 +136,13 @@ struct AddressMoveTests {
 
   /// Two independent masters on one port, and a daemon whose name leads to one of them.
   private static func withName(
-    at address: String,
+    at address: String, resolver: String? = "127.0.0.1",
     _ body:
       @Sendable (Namespace, Daemon, _ first: LabClient, _ second: LabClient) async throws ->
       Void
   ) async throws {
     let port = try Listener.freePort()
-    let host = try Namespace("web", in: TestDirectory())
+    let host = try Namespace("web", in: TestDirectory(), resolver: resolver)
     try host.set(["redis.test": address])
     try await withRedis(first, port) { one in
       try await withRedis(second, port) { two in

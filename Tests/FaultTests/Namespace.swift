@@ -34,10 +34,12 @@ struct Namespace: Sendable {
   private var hosts: String { "\(folder)/\(label).hosts" }
 
   /// In this folder; `resolver` is the only name server: nothing listens on 127.0.0.1, as a rule.
-  init(_ label: String, in folder: TestDirectory, resolver: String = "127.0.0.1") throws {
+  /// Without one, other names do not exist.
+  init(_ label: String, in folder: TestDirectory, resolver: String? = "127.0.0.1") throws {
     self.folder = folder.path
     self.label = label
-    try folder.write("\(label).resolv", "nameserver \(resolver)\n")
+    try folder.write("\(label).resolv", "nameserver \(resolver ?? "127.0.0.1")\n")
+    try folder.write("\(label).nsswitch", "hosts: files\(resolver == nil ? "" : " dns")\n")
     try set([:])
   }
 
@@ -59,6 +61,7 @@ struct Namespace: Sendable {
     let script = """
       #!/bin/bash
       exec unshare -m -- /bin/bash -c 'mount --bind \(hosts) /etc/hosts \
+      && mount --bind \(folder)/\(label).nsswitch /etc/nsswitch.conf \
       && mount --bind \(folder)/\(label).resolv /etc/resolv.conf && exec -a "$0" "$@"' \
       \(name ?? program) \(program) "$@"
 

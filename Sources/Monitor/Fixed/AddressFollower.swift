@@ -211,7 +211,16 @@ struct AddressFollower {
         failure = failure ?? error
       }
     }
-    if let other { return .other(other) }
+    if let other {
+      // The cached address of a deleted name may have been given to someone else's server.
+      guard let error = configuration.names.trouble(with: address.host), error.isNameUnknown else {
+        return .other(other)
+      }
+      Self.discard(other)
+      return .failed(
+        ConnectionError(
+          failure: .unreachable("another process answers at its last known address; \(error)")))
+    }
     // The tracker would keep using a busy node, but this one is not the node in use.
     if case .busy(let text)? = failure?.failure, current != nil {
       return .failed(
