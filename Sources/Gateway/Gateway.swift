@@ -160,11 +160,12 @@ package final class Gateway: Sendable {
     for worker in workers { worker.eventLoop.execute { worker.value.clusterChanged(view) } }
   }
 
-  /// Records a failover's timeline for `HOLDFAST.FAILOVERS`.
+  /// Records a failover's timeline for `HOLDFAST.FAILOVERS`, and repeats logouts after a loss.
   ///
   /// - Parameter nowMilliseconds: The current time on the clock that the timeline uses.
   package func record(_ timeline: FailoverTimeline, nowMilliseconds: Int64) {
-    shared.reports.record(timeline, nowMilliseconds: nowMilliseconds)
+    guard shared.reports.record(timeline, nowMilliseconds: nowMilliseconds) else { return }
+    shared.revocations.repeatRecent()
   }
 
   /// Returns the reports of recent failovers and outages, and passes any changes to the workers.

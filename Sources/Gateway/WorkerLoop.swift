@@ -63,6 +63,7 @@ final class WorkerLoop: ReactorWork {
     worker = Worker(configuration: configuration.proxy)
     let statistics = shared.statistics
     worker.host.acknowledgesRevocations = true
+    worker.host.rememberLogout = { [revocations = shared.revocations] in revocations.remember($0) }
     worker.host.processFacts = { .now }
     worker.host.nextClientNumber = { statistics.nextClient() }
     worker.host.statistics = { statistics.sum($0, of: index) }

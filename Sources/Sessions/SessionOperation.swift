@@ -187,6 +187,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// ``retry(_:_:)`` until it replies `confirmed`.
   package var pendingRevocations: [PendingRevocation] { work.pendingRevocations }
 
+  /// The revocations to repeat if Redis loses data, whether or not a replica has confirmed them.
+  package var logouts: [PendingRevocation] { work.logouts }
+
   /// The session that the first step creates, if the caller must add it to `sessions:active` in the
   /// same socket write. ``activating(_:_:)`` batches these for many commands.
   package var activation: Activation? { work.activation }

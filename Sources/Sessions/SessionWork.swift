@@ -34,6 +34,7 @@ protocol SessionWork: Sendable {
   var confirmsEarlierRevocations: Bool { get }
   var notes: [SessionNote] { get }
   var pendingRevocations: [PendingRevocation] { get }
+  var logouts: [PendingRevocation] { get }
   var activation: Activation? { get }
   var remainder: (any SessionWork)? { get }
 }
@@ -57,6 +58,7 @@ extension SessionWork {
   var confirmsEarlierRevocations: Bool { false }
   var notes: [SessionNote] { [] }
   var pendingRevocations: [PendingRevocation] { [] }
+  var logouts: [PendingRevocation] { [] }
   var activation: Activation? { nil }
   var remainder: (any SessionWork)? { nil }
 }

@@ -28,6 +28,28 @@ struct RevocationTests {
     }
   }
 
+  @Test("Logouts are repeated if Redis returns with older data")
+  func logoutsSurviveDataLoss() async throws {
+    try await withFixed { lab, daemon in
+      let rig = try await RevocationRig(lab, daemon)
+      let revoked = [
+        try await rig.create(), try await rig.create("USER ann"), try await rig.create("USER bob"),
+      ]
+      #expect(try await rig.revoke("SESSION.LOGOUTALL eve") == "confirmed")
+      let kept = try await rig.create("USER eve")
+      try await rig.redis.command("SAVE")
+      for command in ["DESTROY \(revoked[0].id)", "LOGOUTALL ann", "KILL bob \(revoked[2].handle)"]
+      {
+        #expect(try await rig.revoke("SESSION.\(command)") == "confirmed")
+      }
+      await lab.initialMaster.kill()
+      try await lab.initialMaster.restart()
+      try await daemon.waitForLog("Redis restarted")
+      for session in revoked { #expect(try await !rig.isLive(session.id)) }
+      #expect(try await rig.isLive(kept.id))
+    }
+  }
+
   @Test("Revocations are admitted when the in-flight limit is reached")
   func revocationsAreNotOverloaded() async throws {
     let limits = setting("limits.inFlightTotal=4", "limits.inFlightPerClient=4")

@@ -78,7 +78,7 @@ import Testing
     #expect(report.summary.contains(words), "\(report.summary)")
     var reports = FailoverReports()
     reports.record(timeline)
-    #expect(reports.lossyCount == ([.continued, .restarted].contains(history) ? 0 : 1))
+    #expect(reports.lossyCount == (history == .continued ? 0 : 1))
   }
 
   @Test func noSumOfShardsEndsTheDaemon() {

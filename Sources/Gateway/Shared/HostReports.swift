@@ -45,12 +45,15 @@ final class HostReports: Sendable {
     return (reports, hasNews)
   }
 
-  func record(_ timeline: FailoverTimeline, nowMilliseconds: Int64) {
+  /// Returns whether the timeline is the first to show that its failover may have lost writes.
+  @discardableResult func record(_ timeline: FailoverTimeline, nowMilliseconds: Int64) -> Bool {
     let wall = HostClock.wallMilliseconds
-    state.withLockedValue { state in
+    return state.withLockedValue { state in
+      let lossyCount = state.reports.lossyCount
       state.reports.record(timeline, clockMilliseconds: wall - nowMilliseconds)
       state.hasNews = true
       if timeline.endedMilliseconds != nil { state.mustSave = true }
+      return state.reports.lossyCount > lossyCount
     }
   }
 

@@ -2,6 +2,7 @@
 import Dispatch
 import NIOConcurrencyHelpers
 import NIOCore
+import Platform
 import Proxy
 import Sessions
 
@@ -14,6 +15,7 @@ import Sessions
 final class HostRevocations: Sendable {
   private struct State {
     var revocations = RevocationList()
+    var recent = RecentLogouts()
     var workers: [NIOLoopBound<WorkerLoop>] = []
     /// Whether there are changes that have not been written to the file.
     var isDirty = false
@@ -58,9 +60,22 @@ final class HostRevocations: Sendable {
   func setWorkers(_ workers: [NIOLoopBound<WorkerLoop>], hasPlainIDs: Bool) {
     let left = load(hasPlainIDs: hasPlainIDs)
     state.withLockedValue { $0.workers = workers }
-    for (index, worker) in workers.enumerated() {
+    enforce(left)
+  }
+
+  func remember(_ logout: PendingRevocation) {
+    state.withLockedValue { $0.recent.add(logout, at: HostClock.uptimeMilliseconds) }
+  }
+
+  /// Makes the recent logouts pending again, because a new master may lack even confirmed writes.
+  func repeatRecent() {
+    enforce(state.withLockedValue { $0.recent.all(at: HostClock.uptimeMilliseconds) })
+  }
+
+  private func enforce(_ revocations: [PendingRevocation]) {
+    for (index, worker) in state.withLockedValue({ $0.workers }).enumerated() {
       worker.eventLoop.execute {
-        for revocation in left { worker.value.enforce(revocation, isOwner: index == 0) }
+        for revocation in revocations { worker.value.enforce(revocation, isOwner: index == 0) }
       }
     }
   }

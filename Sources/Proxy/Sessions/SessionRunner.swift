@@ -280,6 +280,7 @@ final class SessionRunner: WorkerComponent {
       ensureReplicated(revocation, isApplied: isApplied)
       context.outbox.append(.deny(revocation))
     }
+    for logout in operation.logouts { context.host.rememberLogout(logout) }
     if let remainder = operation.remainder { backlog.queueCleanup(remainder) }
   }
 

@@ -33,11 +33,8 @@ public struct FailoverReport: Sendable, Equatable {
 
   fileprivate var isShardOutage: Bool { timeline.kind == .outage && timeline.shard != nil }
 
-  /// Whether the new master lacks writes, or may. A master that only restarted has whatever its
-  /// persistence settings saved.
-  var isLossy: Bool {
-    hasSwitched && timeline.history != .continued && timeline.history != .restarted
-  }
+  /// Whether the new master lacks writes, or may, as after any restart.
+  var isLossy: Bool { hasSwitched && timeline.history != .continued }
 
   /// Whether data is known to be lost: the new master has none of the old one's data, or the master
   /// restarted from an older snapshot.

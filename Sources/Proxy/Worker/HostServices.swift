@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Platform
+import Sessions
 
 #if canImport(Glibc)
   import Glibc
@@ -44,6 +45,8 @@ public struct HostServices {
   /// Whether the host calls `revocationSaved` after each ``Action/deny(_:)``. If so, the reply to a
   /// pending revocation waits for that call.
   package var acknowledgesRevocations = false
+  /// Receives each logout, so that the host can repeat it if Redis loses data.
+  package var rememberLogout: (PendingRevocation) -> Void = { _ in }
 
   /// The services of a host with one worker.
   public init() {

@@ -18,6 +18,7 @@ struct SessionDestroy: Procedure {
   private var followed: SessionTarget
   private let nonce: [UInt8]
   private var count: Int64 = 0
+  private(set) var logouts: [PendingRevocation] = []
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(_ target: SessionTarget, _ context: SessionContext, nonce: [UInt8]) {
@@ -62,11 +63,10 @@ struct SessionDestroy: Procedure {
   private mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
-    if !isConfirmed {
-      pendingRevocations = [
-        PendingRevocation(members: [followed.member], hasPlainIDs: context.storesPlainIDs)
-      ]
-    }
+    let revocation = PendingRevocation(
+      members: [followed.member], hasPlainIDs: context.storesPlainIDs)
+    if !isConfirmed { pendingRevocations = [revocation] }
+    if count > 0 { logouts = [revocation] }
     return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
   }
 }

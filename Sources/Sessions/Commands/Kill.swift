@@ -33,6 +33,7 @@ struct SessionKill: Procedure {
   /// The session was found live. After a failover, ``Flow/revokeAgain`` revokes it again.
   private var isFound = false
   private var hasTriedStrandedIndex = false
+  private(set) var logouts: [PendingRevocation] = []
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
@@ -144,11 +145,11 @@ struct SessionKill: Procedure {
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
     let revoked = flow.revoked.all
-    if !isConfirmed, !revoked.isEmpty {
+    if !revoked.isEmpty {
       var revocation = PendingRevocation(members: revoked, hasPlainIDs: context.storesPlainIDs)
       revocation.user = user
-      pendingRevocations =
-        adoption.map { revocation.includingCopies(in: $0.namespace) } ?? [revocation]
+      logouts = adoption.map { revocation.includingCopies(in: $0.namespace) } ?? [revocation]
+      if !isConfirmed { pendingRevocations = logouts }
     }
     return .reply(Confirmation.reply(count: Int64(revoked.count), isConfirmed: isConfirmed))
   }

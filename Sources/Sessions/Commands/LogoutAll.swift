@@ -209,9 +209,14 @@ struct UserLogout: Procedure {
     }
   }
 
+  var logouts: [PendingRevocation] {
+    guard var logout = revocation else { return [] }
+    logout.members = flow.revoked.all
+    return [logout]
+  }
+
   private mutating func markPending() {
-    revocation?.members = flow.revoked.all
-    if let revocation, revocation.isRetryable { pendingRevocations = [revocation] }
+    pendingRevocations = logouts
   }
 }
 

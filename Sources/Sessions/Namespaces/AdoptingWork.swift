@@ -77,5 +77,6 @@ struct AdoptingWork: WorkSequence {
   var isLogin: Bool { command.isLogin }
   var notes: [SessionNote] { current.notes }
   var pendingRevocations: [PendingRevocation] { current.pendingRevocations }
+  var logouts: [PendingRevocation] { current.logouts }
   var remainder: (any SessionWork)? { current.remainder }
 }

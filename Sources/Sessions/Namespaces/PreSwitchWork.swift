@@ -86,6 +86,10 @@ struct PreSwitchWork: WorkSequence {
   var notes: [SessionNote] { unnamed.notes + (named?.notes ?? []) }
   var remainder: (any SessionWork)? { unnamed.remainder ?? named?.remainder }
 
+  var logouts: [PendingRevocation] {
+    unnamed.logouts.flatMap { $0.includingCopies(in: namespace) } + (named?.logouts ?? [])
+  }
+
   var pendingRevocations: [PendingRevocation] {
     unnamed.pendingRevocations.flatMap { $0.includingCopies(in: namespace) }
       + (named?.pendingRevocations ?? [])

@@ -48,7 +48,7 @@ package enum IndexMember {
   package static func session(_ stored: [UInt8]) -> [UInt8] { Array("s:".utf8) + stored }
 
   /// Whether the entry is a native session.
-  static func isSession(_ member: [UInt8]) -> Bool { member.starts(with: "s:".utf8) }
+  package static func isSession(_ member: [UInt8]) -> Bool { member.starts(with: "s:".utf8) }
 
   /// Whether the entry is an attached key.
   package static func isAttachedKey(_ member: [UInt8]) -> Bool {
