@@ -131,8 +131,8 @@ extension Doctor {
         .warning, "masters-share-host", shared.host,
         "\(shared.count) of \(voters.count) masters share one host",
         "If that host fails, the other masters have no majority and cannot elect replicas. Move "
-          + "masters to other hosts with `holdfast switchover`. Ignore this if the host is a load "
-          + "balancer.")
+          + "masters to other hosts with `holdfast switchover --spread`. Ignore this if the host "
+          + "is a load balancer.")
     }
   }
 

@@ -588,7 +588,7 @@ _holdfast_report() {
 
 _holdfast_switchover() {
     repeating_flags=()
-    non_repeating_flags=(--force --now --yes --json --version -h --help)
+    non_repeating_flags=(--force --now --yes --spread --json --version -h --help)
     repeating_options=()
     non_repeating_options=(--master --slot --socket --password-file)
     __holdfast_offer_flags_options 0

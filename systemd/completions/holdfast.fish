@@ -62,7 +62,7 @@ function __holdfast_parse_tokens -S
         case 'report'
             __holdfast_parse_subcommand 0 'socket=' 'password-file=' 'version' 'h/help'
         case 'switchover'
-            __holdfast_parse_subcommand 0 'force' 'now' 'yes' 'master=' 'slot=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
+            __holdfast_parse_subcommand 0 'force' 'now' 'yes' 'master=' 'slot=' 'spread' 'json' 'socket=' 'password-file=' 'version' 'h/help'
         case 'drill'
             __holdfast_parse_subcommand 0 'planned' 'report' 'yes' 'json' 'socket=' 'password-file=' 'version' 'h/help'
         case 'maintenance'
@@ -171,7 +171,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "h
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'report' -d 'Print diagnostics for a bug report, without secrets.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'switchover' -d 'Promote a replica to master, for all hosts.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'drill' -d 'Run a real switchover and measure its impact.'
-complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'maintenance' -d 'Suspend fast failover while you restart Redis.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'maintenance' -d 'Suspend fast failover for a while.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'guard' -d 'Make it safe to start and stop a Redis node.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'sessions' -d 'Inspect, revoke and maintain sessions.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'locks' -d 'List the locks that this host holds or waits for.'
@@ -287,6 +287,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" yes' -l 'yes' -d 'Do not ask for confirmation.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" master' -l 'master' -d 'On a cluster, switch the shard that has this master.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" slot' -l 'slot' -d 'On a cluster, switch the shard that owns this hash slot.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" spread' -l 'spread' -d 'On a cluster, spread the masters evenly over the hosts.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast switchover" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF

@@ -10,9 +10,11 @@ extension TopologyMonitor {
   /// Sends a plain `CLUSTER FAILOVER` to the best replica of a master, and returns that replica.
   /// The master then pauses writes until the replica has them all, so none is lost.
   ///
-  /// - Parameter allowsLag: Whether to use a replica that has not caught up within two seconds.
+  /// - Parameters:
+  ///   - successor: If set, no other replica is considered.
+  ///   - allowsLag: Whether to use a replica that has not caught up within two seconds.
   package func commandSwitchover(
-    from master: NodeAddress, allowsLag: Bool
+    from master: NodeAddress, to successor: NodeAddress? = nil, allowsLag: Bool
   ) async -> Result<NodeAddress, FailoverRefusal> {
     guard let cluster = status.cluster else { return Self.refusal("the cluster is not known yet") }
     let plan = ShardSwitchover(master: master, in: cluster)
@@ -20,7 +22,8 @@ extension TopologyMonitor {
     guard let position = await identity(ofClusterNode: master), position.isMaster else {
       return Self.refusal("\(master) does not answer as a master")
     }
-    guard let replica = await caughtUp(plan.candidates, with: position, allowsLag: allowsLag) else {
+    let candidates = plan.candidates.filter { successor == nil || $0 == successor }
+    guard let replica = await caughtUp(candidates, with: position, allowsLag: allowsLag) else {
       return Self.refusal(
         allowsLag
           ? "no promotable replica is connected to \(master)"

@@ -51,15 +51,20 @@ extension Console {
     .fields([("id", .text(id)), ("address", address.map { .text("\($0)") } ?? .null)])
   }
 
-  /// `HOLDFAST.DRILL PLANNED master [LAGGING]`: starts the switchover of one shard.
+  /// `HOLDFAST.DRILL PLANNED master [TO replica] [LAGGING]`: starts the switchover of one shard.
   func switchShard(_ words: [String], askedBy asker: String) async -> RESPValue {
-    let options = words.dropFirst(2).map { $0.uppercased() }
+    let successor =
+      words.count > 3 && words[2].uppercased() == "TO" ? NodeAddress.parse(words[3]) : nil
+    let options = words.dropFirst(successor == nil ? 2 : 4).map { $0.uppercased() }
     guard words.count >= 2, words[0].uppercased() == "PLANNED",
       let master = NodeAddress.parse(words[1]), options.isEmpty || options == ["LAGGING"]
     else {
-      return .error("ERR syntax on a cluster: HOLDFAST.DRILL PLANNED master-host:port [LAGGING]")
+      return .error(
+        "ERR syntax on a cluster: HOLDFAST.DRILL PLANNED master-host:port [TO host:port] [LAGGING]")
     }
-    switch await daemon.monitor.commandSwitchover(from: master, allowsLag: !options.isEmpty) {
+    switch await daemon.monitor.commandSwitchover(
+      from: master, to: successor, allowsLag: !options.isEmpty)
+    {
     case .success(let replica):
       daemon.events.post(
         JournalEvent(

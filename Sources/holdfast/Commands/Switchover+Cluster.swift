@@ -15,9 +15,59 @@ extension Switchover {
     // Fails without the socket's password, as the lag check with Sentinel does.
     _ = try connection.ask(["HOLDFAST.DURABILITY"])
     if !yes { try PlannedFailover.confirm(old) }
+    return try switchShard(from: old, to: nil, connection)
+  }
+
+  /// Switches over one shard at a time until the masters are spread evenly over the hosts.
+  func spreadMasters(_ status: Fields, _ connection: DaemonConnection) throws {
+    guard status.text("mode") == "cluster" else {
+      throw Failure("This daemon does not use a cluster. Omit --spread.")
+    }
+    let moves = MasterSpread.plan(try Self.shardsToSpread(status))
+    _ = try connection.ask(["HOLDFAST.DURABILITY"])
+    if !yes, !moves.isEmpty {
+      try PlannedFailover.confirm(
+        change: moves.map { clean("\($0.replica) will replace the master \($0.master).") }
+          .joined(separator: "\n"))
+    }
+    var reports: [RESPValue] = []
+    for move in moves where reports.allSatisfy(PlannedFailover.isDone) {
+      let report = try switchShard(from: "\(move.master)", to: move.replica, connection)
+      if !format.json { format.print(failover: report) }
+      reports.append(report)
+    }
+    let isDone = reports.allSatisfy(PlannedFailover.isDone)
+    format.print(
+      .array(reports),
+      or: isDone ? "The masters are spread as evenly as their replicas allow.\n" : "")
+    if !isDone { throw ExitCode.failure }
+  }
+
+  /// Throws if a node is not ready, because a plan without it could leave its host unused.
+  private static func shardsToSpread(_ status: Fields) throws -> [MasterSpread.Shard] {
+    try shards(in: status).map { shard in
+      guard let master = NodeAddress.parse(try servingMaster(of: shard)) else {
+        throw Failure("The master of shard \(shard.text("shard")) has no address.")
+      }
+      let replicas = shard.list("replicas")
+      if let late = replicas.first(where: { $0.isNull("failure") && !$0.isTrue("linked") }) {
+        throw Failure("Replica \(late.text("address")) is not in sync yet. Try again when it is.")
+      }
+      let promotable = replicas.filter { $0.isTrue("promotable") && $0.isTrue("linked") }
+      return (master, promotable.compactMap { NodeAddress.parse($0.text("address")) })
+    }
+  }
+
+  private func switchShard(
+    from old: String, to replica: NodeAddress?, _ connection: DaemonConnection
+  )
+    throws -> RESPValue
+  {
     let failover = PlannedFailover(connection)
+    let target: [String] = replica.map { ["TO", "\($0)"] } ?? []
     let before = try failover.latestNumber()
-    let request: [String] = ["HOLDFAST.DRILL", "PLANNED", old] + (force ? ["LAGGING"] : [])
+    let request: [String] =
+      ["HOLDFAST.DRILL", "PLANNED", old] + target + (force ? ["LAGGING"] : [])
     return try format.withProgress("Waiting for the replica's promotion") { progress in
       _ = try connection.ask(request)
       // All reports are read, because other shards may fail over meanwhile.
@@ -37,13 +87,17 @@ extension Switchover {
     report.text("old") == master && report.text("kind") != "outage"
   }
 
-  /// The master of the shard that the options name. Throws unless that shard is served.
-  func shardMaster(in status: Fields) throws -> String {
+  private static func shards(in status: Fields) throws -> [Fields] {
     let shards = status.list("shards").filter { $0.number("slot-count") > 0 }
     guard !shards.isEmpty else {
       throw Failure("The daemon knows no shard of the cluster. Check 'holdfast status'.")
     }
-    guard let shard = shards.first(where: { isNamed($0) }) else {
+    return shards
+  }
+
+  /// The master of the shard that the options name. Throws unless that shard is served.
+  func shardMaster(in status: Fields) throws -> String {
+    guard let shard = try Self.shards(in: status).first(where: { isNamed($0) }) else {
       var problem = "This daemon uses a cluster."
       if let master { problem = "\(clean(master)) is not the master of a shard with slots." }
       if let slot { problem = "No shard owns slot \(slot)." }
@@ -51,6 +105,10 @@ extension Switchover {
       let list = table.split(separator: "\n").joined(separator: "\n")
       throw Failure("\(problem) Name a shard with --master or --slot.\n\(list)")
     }
+    return try Self.servingMaster(of: shard)
+  }
+
+  private static func servingMaster(of shard: Fields) throws -> String {
     guard shard.text("state") == "serving" else {
       throw Failure(
         "Shard \(shard.text("shard")) has no confirmed master to switch from "

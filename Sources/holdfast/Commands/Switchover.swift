@@ -16,7 +16,8 @@ struct Switchover: ParsableCommand {
       every host wait briefly. To measure the impact, use 'holdfast drill' instead.
 
       On a cluster, name the shard with --master or --slot. Its most up-to-date replica receives a \
-      plain CLUSTER FAILOVER, which loses no writes, even with --force.
+      plain CLUSTER FAILOVER, which loses no writes, even with --force. After a host has \
+      restarted, use --spread instead, so that no host keeps most of the masters.
 
       Exits with 1 if the master did not change or writes may be lost.
       """, aliases: ["failover"])
@@ -29,6 +30,7 @@ struct Switchover: ParsableCommand {
   )
   var master: String?
   @Option(help: "On a cluster, switch the shard that owns this hash slot.") var slot: Int?
+  @Flag(help: "On a cluster, spread the masters evenly over the hosts.") var spread = false
   @OptionGroup var format: JSONFlag
   @OptionGroup var common: Common
 
@@ -36,6 +38,9 @@ struct Switchover: ParsableCommand {
     try format.rejectPrompt(isNeeded: !yes)
     guard master == nil || slot == nil else {
       throw ValidationError("Specify either --master or --slot.")
+    }
+    if spread, master != nil || slot != nil {
+      throw ValidationError("--spread chooses the shards itself. Omit --master and --slot.")
     }
     if let master, NodeAddress.parse(master) == nil {
       throw ValidationError("--master must be an address such as 10.0.0.1:6379.")
@@ -48,6 +53,7 @@ struct Switchover: ParsableCommand {
   func run() throws {
     let connection = try common.connect(timeoutSeconds: 60)
     let status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
+    if spread { return try spreadMasters(status, connection) }
     let last: RESPValue
     if status.text("mode") == "cluster" {
       last = try switchShard(status, connection)
@@ -186,7 +192,11 @@ struct PlannedFailover {
   }
 
   static func confirm(_ master: String) throws {
-    put("A replica will replace the master \(master) for all hosts.\nContinue? [y/N] ")
+    try confirm(change: "A replica will replace the master \(master) for all hosts.")
+  }
+
+  static func confirm(change: String) throws {
+    put("\(change)\nContinue? [y/N] ")
     guard let answer = readLine(), ["y", "yes"].contains(answer.lowercased()) else {
       throw Failure("Canceled. Nothing was changed.")
     }
