@@ -7,7 +7,7 @@ package enum Doctor {
     let failoverChecks = facts.cluster == nil ? sentinelChecks + replicationChecks : clusterChecks
     let checks =
       hostChecks + failoverChecks + durabilityChecks + memoryChecks + limitChecks + accessChecks
-      + featureChecks
+      + featureChecks + restartChecks
     return together(checks.flatMap { $0(facts) }).enumerated()
       .sorted { left, right in
         left.element.severity == right.element.severity

@@ -8,6 +8,7 @@ import Settings
 struct NodeFile: Sendable {
   private static let bytesMax = 16 << 20
   private static let filesMax = 256
+  private static let defaultTitle = "{title} {listen-addr} {server-mode}"
 
   let path: String
   /// The arguments of each directive's last occurrence.
@@ -65,16 +66,37 @@ struct NodeFile: Sendable {
     guard master.host.allSatisfy({ $0.isLetter || $0.isNumber || ".:-_%".contains($0) }) else {
       throw GuardError("The sentinels name a master with the invalid address \(master).")
     }
-    func failure(_ code: Int32) -> GuardError {
-      GuardError("Cannot add replicaof to \(path): \(String(cString: strerror(code))).")
+    try write("\nreplicaof \(master.host) \(master.port)\n", at: nil, adding: "replicaof")
+  }
+
+  /// Sets or renews the ``GuardMark``.
+  func mark(at unixSeconds: UInt32) throws {
+    let mark = GuardMark.text(at: unixSeconds)
+    let title = self[GuardMark.parameter] ?? Self.defaultTitle
+    let bytes = try Self.bytes(of: path)
+    if title.contains(GuardMark.prefix), let old = bytes.ranges(of: GuardMark.prefix.utf8).last,
+      bytes[old.upperBound...].prefix(GuardMark.digitCount).count(where: { isdigit(CInt($0)) != 0 })
+        == GuardMark.digitCount
+    {
+      return try write(mark, at: old.lowerBound, adding: GuardMark.parameter)
     }
-    let descriptor = open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
+    let escaped = title.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
+      .replacing("\n", with: "\\n")
+    try write(
+      "\n\(GuardMark.parameter) \"\(escaped) \(mark)\"\n", at: nil, adding: GuardMark.parameter)
+  }
+
+  /// - Parameter offset: Where to overwrite the file; nil to append.
+  private func write(_ text: String, at offset: Int?, adding directive: String) throws {
+    func failure(_ code: Int32) -> GuardError {
+      GuardError("Cannot add \(directive) to \(path): \(String(cString: strerror(code))).")
+    }
+    let descriptor = open(path, O_WRONLY | O_CLOEXEC | (offset == nil ? O_APPEND : 0))
     guard descriptor >= 0 else { throw failure(errno) }
     defer { close(descriptor) }
     let size = lseek(descriptor, 0, SEEK_END)
-    let line = "\nreplicaof \(master.host) \(master.port)\n"
-    let count = write(descriptor, line, line.utf8.count)
-    guard count != line.utf8.count else { return }
+    let count = pwrite(descriptor, text, text.utf8.count, offset ?? size)
+    guard count != text.utf8.count else { return }
     let error = failure(count < 0 ? errno : ENOSPC)
     // Redis would reject half a line.
     _ = ftruncate(descriptor, size)
@@ -82,11 +104,14 @@ struct NodeFile: Sendable {
   }
 
   static func lines(of path: String) throws -> [Substring] {
+    try bytes(of: path).split(separator: UInt8(ascii: "\n")).map {
+      Substring(decoding: $0, as: UTF8.self)
+    }
+  }
+
+  private static func bytes(of path: String) throws -> [UInt8] {
     do throws(Files.Failure) {
-      let bytes = try Files.read(path, bytesMax: bytesMax).bytes
-      return bytes.split(separator: UInt8(ascii: "\n")).map {
-        Substring(decoding: $0, as: UTF8.self)
-      }
+      return try Files.read(path, bytesMax: bytesMax).bytes
     } catch {
       throw GuardError("Cannot read \(path): \(error.reason)")
     }

@@ -86,7 +86,7 @@ package struct NodeGuard: Sendable {
   package func beforeStart() async throws -> String {
     let overridePath = node.inDataDirectory(Self.overrideName)
     let advice = "To start anyway, which can lose writes, create \(overridePath)."
-    return try await repeating(until: nil, reminder: advice) {
+    let outcome = try await repeating(until: nil, reminder: advice) {
       if unlink(overridePath) == 0 {
         return .done("Skipping the checks once, because \(overridePath) existed.")
       }
@@ -96,6 +96,12 @@ package struct NodeGuard: Sendable {
       }
       return try await topology.get().prepareStart()
     }
+    do {
+      try node.mark(at: UInt32(clamping: time(nil)))
+    } catch {
+      log("\(error) Unless the file is writable, doctor lists this node as unguarded.")
+    }
+    return outcome
   }
 
   package func beforeStop(timeout: Duration) async throws -> String {

@@ -60,7 +60,7 @@ extension TopologyMonitor {
     "maxmemory", "maxmemory-policy", "save", "appendonly", "min-replicas-to-write",
     "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
     "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
-    "client-query-buffer-limit",
+    "client-query-buffer-limit", GuardMark.parameter,
   ]
   static let askMilliseconds: Int64 = 3000
   private static let subscribingMilliseconds: Int64 = 5000

@@ -32,6 +32,14 @@ import Testing
     #expect(throws: GuardError.self) { try self.file("sentinel monitor m 10.0.0.1 6379 2") }
   }
 
+  @Test func theMarkKeepsACustomTitleAndIsRenewedInPlace() throws {
+    try file(#"proc-title-template 'a "b" {port}'"#).mark(at: 7)
+    try NodeFile(path: path).mark(at: 1_700_000_000)
+    let title = try NodeFile(path: path)[GuardMark.parameter]
+    #expect(title == #"a "b" {port} holdfast-guard@1700000000"#)
+    #expect(try NodeFile.lines(of: path).count == 2)
+  }
+
   @Test func appendsAfterALineWithoutAnEnding() throws {
     try file("port 7000").appendReplicaOf(NodeAddress(host: "10.0.0.2", port: 6379))
     let node = try NodeFile(path: path)
