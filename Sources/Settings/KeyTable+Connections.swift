@@ -238,6 +238,13 @@ extension KeyTable {
         + "BLOCK`. Queue workers already handle a closed connection. During a switchover, they "
         + "keep waiting on the new master and lose nothing.",
       isAdvanced: true),
+    Field(
+      "slowReads", \.gateway.proxy.retriesSlowReads, .one(of: [("retry", true), ("fail", false)]),
+      "When the master hangs during a read that may be the cause: retry the read, or reply "
+        + "`UNCERTAIN`.",
+      details:
+        "A retry can block the next master too. With `fail`, a hang from another cause can also "
+        + "fail a few reads. Simple lookups such as `GET` and session commands are always retried."),
   ]
 
   /// The sentinel monitor reads these only at startup.
@@ -257,8 +264,8 @@ extension KeyTable {
         + "lost it too. On a cluster, send `CLUSTER FAILOVER FORCE` to the best replica.",
       details:
         "It helps if `down-after-milliseconds` is 3000 or more. An ACL user on the sentinels "
-        + "needs `+sentinel|failover`. Run `holdfast maintenance 10m` before you stop Redis on "
-        + "purpose. See guides/fast-failover.md in the manual."
+        + "needs `+sentinel|failover`. It also replaces a master that restarts with older data or "
+        + "cannot save to disk. See guides/fast-failover.md in the manual."
     ),
     Field(
       "hostLossMilliseconds", \.hostLossMilliseconds, .milliseconds(0...60_000),
@@ -271,7 +278,7 @@ extension KeyTable {
     ),
     Field(
       "repointReplicas", \.repointsReplicas, .flag,
-      "In a fast failover or switchover that this daemon requested, send `REPLICAOF` to the other "
+      "In a fast failover or switchover, send `REPLICAOF` to the other "
         + "replicas before Sentinel does.",
       details:
         "This removes about a second in which `min-replicas-to-write` rejects writes. It needs an "

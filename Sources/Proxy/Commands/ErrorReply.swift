@@ -27,6 +27,10 @@ enum ErrorReply {
     "\(ErrorWord.uncertain) the reply to this script was a cluster error that Holdfast could not "
     + "verify; the script may or may not have been executed"
 
+  static let slowRead =
+    "\(ErrorWord.uncertain) the master stopped responding during this read; it is not retried, "
+    + "because it could block the next master too (failover.slowReads)"
+
   static let breaksConnection =
     "\(ErrorWord.uncertain) the connection to the master broke repeatedly while waiting for this "
     + "command's reply; it may or may not have been executed and will not be retried"

@@ -115,6 +115,14 @@ extension Upstream {
         answerUncertain(client, command.due, ErrorReply.breaksConnection)
         continue
       }
+      if !configuration.retriesSlowReads,
+        SlowReads.isSuspect(
+          command, named: reader.name(of: command.bytes), oldest: lost[0],
+          silentMilliseconds: now - link.progressMilliseconds)
+      {
+        answerUncertain(client, command.due, ErrorReply.slowRead)
+        continue
+      }
       switch verdict {
       case .resend:
         // It does not matter whether a read was executed.

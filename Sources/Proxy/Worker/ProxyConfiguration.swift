@@ -40,6 +40,8 @@ public struct ProxyConfiguration: Sendable {
   /// Whether a client that has sent a blocking pop, such as `BLPOP`, is closed if one of its
   /// replies is lost. Otherwise it gets `UNCERTAIN`.
   public var areLostPopsClosed = true
+  /// Whether a read that may have caused the master to hang is retried.
+  package var retriesSlowReads = true
   /// Which commands are retried after a lost connection.
   public var replay = ReplayPolicy.standard
   /// When a write is acknowledged, unless its connection chooses otherwise.

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Finds the reads that may have caused a master to hang. A retry would block the next master too.
+enum SlowReads {
+  /// Fast failover and host loss detection end a silence sooner than this.
+  private static let hangMilliseconds: Int64 = 2000
+  /// Redis replies after a batch of commands, so the cause need not be the oldest unanswered one.
+  private static let batchMicroseconds: Int64 = 20_000
+  /// Common reads whose cost does not grow with a collection.
+  private static let lookups: Set<String> = [
+    "GET", "MGET", "STRLEN", "EXISTS", "TYPE", "TTL", "PTTL", "HGET", "HMGET", "HEXISTS", "HLEN",
+    "LLEN", "SCARD", "SISMEMBER", "ZCARD", "ZSCORE", "XLEN",
+  ]
+
+  /// - Parameter oldest: The first unanswered command of the same connection.
+  static func isSuspect(
+    _ command: LostCommand, named name: @autoclosure () -> String?, oldest: LostCommand,
+    silentMilliseconds: Int64
+  ) -> Bool {
+    silentMilliseconds >= hangMilliseconds && command.due.kind == .client && command.facts.wasSent
+      && command.facts.replay == .read
+      && command.due.sentMicroseconds - oldest.due.sentMicroseconds <= batchMicroseconds
+      && !lookups.contains(name() ?? "")
+  }
+}
