@@ -36,12 +36,12 @@ failover:
   # plus 3 seconds, and below your web server's timeout. The default is 15000.
   #waitMilliseconds: 15000
 
-  # The next three settings and the durability section are the recommended setup, which
+  # The next four settings and the durability section are the recommended setup, which
   # `holdfast init` writes. All are off by default. They go with a server timeout of 5000, as in
   # sentinel.conf.example. `holdfast doctor` checks the permissions that they need.
 
-  # Replace a crashed master without waiting for the servers' timeout. Before you restart Redis,
-  # run `holdfast maintenance 10m`.
+  # Replace a crashed master without waiting for the servers' timeout, and likewise one that has
+  # restarted with older data or cannot save to disk.
   #fastFailover: true
 
   # With Sentinel, connect the replicas to a new master about a second sooner.
@@ -50,6 +50,10 @@ failover:
   # Replace a master whose host has been silent for this long. A network outage of that length
   # then causes a failover too. Use the same value on every host.
   #hostLossMilliseconds: 600
+
+  # Do not retry a read that may have caused the master to hang, because it would block the next
+  # master too.
+  #slowReads: fail
 
 durability:
   # Acknowledge a write only when the replicas have it. Use this with two replicas per master.

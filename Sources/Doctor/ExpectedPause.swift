@@ -36,7 +36,7 @@ package struct ExpectedPause: Equatable {
     let waitsForSentinel = facts.isDurabilityReplicated || needsReplica && !works(.repointing)
     let pausesReplicas =
       facts.isDurabilityReplicated && facts.features.contains(.hostLoss)
-      && !facts.nodes.flatMap(\.deniedPermissions).contains { $0.permission == .replicaPause }
+      && !facts.nodes.flatMap(\.deniedPermissions).contains { $0.permission == .clientPause }
     let wait =
       pausesReplicas ? Self.pausedReconfigurationMilliseconds : Self.reconfigurationMilliseconds
     let extra = !isCluster && waitsForSentinel ? wait : 0

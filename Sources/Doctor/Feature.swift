@@ -27,7 +27,9 @@ package enum Feature: Sendable, CaseIterable {
     switch self {
     case .fastFailover: [(key, "true")]
     case .repointing: [(key, "true")]
-    case .hostLoss: [(key, "\(HostLossTiming.recommendedMilliseconds)")]
+    // Once lost hosts are replaced quickly, a long silence means that the process hangs.
+    case .hostLoss:
+      [(key, "\(HostLossTiming.recommendedMilliseconds)"), ("failover.slowReads", "fail")]
     // Stalled replicas get as long as a failover does by default.
     case .durability:
       [
@@ -89,8 +91,8 @@ package enum Feature: Sendable, CaseIterable {
 extension [Feature] {
   /// The commands that these features send, each once.
   package func permissions(in kind: DeploymentKind) -> [Permission] {
-    let pauses = kind == .sentinel && contains(.hostLoss) && contains(.durability)
-    return flatMap { $0.permissions(in: kind) }.withoutDuplicates + (pauses ? [.replicaPause] : [])
+    let pauses = kind != .single && contains(.fastFailover)
+    return flatMap { $0.permissions(in: kind) }.withoutDuplicates + (pauses ? [.clientPause] : [])
   }
 }
 

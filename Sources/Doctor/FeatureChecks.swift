@@ -25,14 +25,16 @@ extension Doctor {
     facts.nodes.compactMap { node in
       guard
         let deniedPermission = node.deniedPermissions.first(where: {
-          $0.permission == .replicaPause
+          $0.permission == .clientPause
         })
       else {
         return nil
       }
       return Finding(
         .advice, "host-loss-denied", node.address,
-        "Holdfast cannot run CLIENT PAUSE, so a failover pauses replicated writes a second longer",
+        "Holdfast cannot run CLIENT PAUSE, so a restarted master is more likely to overwrite its "
+          + "replicas"
+          + (facts.kind == .sentinel ? ", and a failover can take a second longer" : ""),
         deniedPermission.rule.map { grant([$0], at: node) } ?? "Remove rename-command for CLIENT.")
     }
   }

@@ -28,9 +28,9 @@ package struct Permission: Sendable, Hashable {
 
   package static let clusterFailover = Permission("CLUSTER FAILOVER", ["invalid"])
 
-  /// With Sentinel, host loss detection pauses the replicas if writes are replicated. Both features
-  /// work without that, but more slowly.
-  package static let replicaPause = Permission("CLIENT PAUSE", ["invalid"])
+  /// Fast failover pauses a restarted master. With Sentinel, it also pauses the replicas to
+  /// shorten the failover. Fast failover also works without this permission.
+  package static let clientPause = Permission("CLIENT PAUSE", ["invalid"])
 
   /// The `ACL SETUSER` rules for commands such as `CLUSTER INFO`.
   package static func rules(allowing commands: [String]) -> [String] {

@@ -32,6 +32,8 @@ package enum MonitorAction: Sendable, Equatable {
 
 /// A tracker of one master, as the daemon's monitor drives it.
 package protocol MonitorTracker: Tracker {
+  /// The master to hold until an event changes this value.
+  var hold: MasterHold? { get }
   /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
   mutating func process(_ event: MonitorEvent, nowMilliseconds: Int64) -> [MonitorAction]
 }

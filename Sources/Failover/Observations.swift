@@ -217,6 +217,10 @@ public enum ProbeFailure: Hashable, Sendable {
   /// The reply was not understood.
   case malformed(String)
 
+  var isLoading: Bool {
+    if case .busy(let text) = self { text.hasPrefix("LOADING") } else { false }
+  }
+
   /// A description for operators.
   public var reason: String {
     switch self {
@@ -279,6 +283,11 @@ public struct NodeIdentity: Hashable, Sendable {
   package var uptimeMilliseconds: Int64 = 0
   /// For a master that replaced another process at the same address, the data it started with.
   package var startupData: StartupData?
+  /// Whether it rejects writes with `MISCONF`. Checked only if fast failover is enabled.
+  package var hasDiskError = false
+
+  /// Why a master with ``hasDiskError`` is replaced.
+  static let diskErrorReason = "it rejects writes because it cannot save to disk (MISCONF)"
 
   /// What a restarted master loaded.
   package enum StartupData: Sendable { case nothing, snapshot, appendOnlyFile }

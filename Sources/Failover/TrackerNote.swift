@@ -90,9 +90,9 @@ extension TrackerNote: CustomStringConvertible {
     case .fenceLifted(let number, let reason): "writes resumed (fence \(number)): \(reason)"
     case .hopeless(let reason): "no master, and failover is impossible: \(reason)"
     case .failoverHastened(let node, let sentinel):
-      "master \(node) is unreachable; asked sentinel \(sentinel) for a fast failover"
+      "master \(node) is unavailable; asked sentinel \(sentinel) for a fast failover"
     case .failoverNotHastened(let node, let reason):
-      "master \(node) is unreachable; skipping fast failover and waiting for Sentinel: "
+      "master \(node) is unavailable; skipping fast failover and waiting for Sentinel: "
         + reason
     case .failoverStarted(let sentinel): "sentinel \(sentinel) is attempting a failover"
     case .failoverAborted(let sentinel, let reason):

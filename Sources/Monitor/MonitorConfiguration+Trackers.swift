@@ -13,6 +13,7 @@ extension MonitorConfiguration {
     settings.earlyCutOver = earlyCutOver
     settings.fastFailover = fastFailover
     settings.hostLoss = hostLoss
+    settings.repointsReplicas = repointsReplicas
     settings.whenHopeless = whenHopeless
     settings.fastFailoverDelayMilliseconds = Int64.random(in: 0...30)
     settings.provisionalMilliseconds = timings.provisionalMilliseconds

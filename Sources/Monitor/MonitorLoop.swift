@@ -35,6 +35,7 @@ struct MonitorLoop: ControlLoop {
   private var sentinels: [NodeAddress: Sentinel] = [:]
   private var nodes: [NodeAddress: Node] = [:]
   private var listed: ListedNames
+  private var holds: MasterHolds
   private var hostLoss: HostLossWorkers
   private var pace = PollPace.urgent
   private let stableTickMilliseconds: Int64
@@ -53,6 +54,7 @@ struct MonitorLoop: ControlLoop {
     self.onNote = onNote
     self.onTimeline = onTimeline
     listed = ListedNames(configuration.names)
+    holds = MasterHolds(configuration, group)
     hostLoss = HostLossWorkers(configuration, group, inbox)
     self.tracker = tracker
     stableTickMilliseconds = intervals.tickMilliseconds
@@ -90,6 +92,7 @@ struct MonitorLoop: ControlLoop {
       sentinel.requests.yield(poll)
       sentinels[address]?.wanted = nil
     }
+    holds.update(tracker.hold.map { [$0] } ?? [])
     hostLoss.watch([tracker.view.address], isUrgent: pace != .stable, &tasks)
   }
 
@@ -123,6 +126,7 @@ struct MonitorLoop: ControlLoop {
     for worker in sentinels.values { worker.requests.finish() }
     sentinels = [:]
     endNodes()
+    holds.update([])
     hostLoss.end()
   }
 
@@ -134,7 +138,10 @@ struct MonitorLoop: ControlLoop {
   private mutating func handle(
     _ event: MonitorEvent, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
-    for action in tracker.process(event, nowMilliseconds: now) { perform(action, now, &tasks) }
+    let actions = tracker.process(event, nowMilliseconds: now)
+    // Timelines precede the view, so that lost logouts are enforced before requests resume.
+    for case .timeline(let timeline) in actions { onTimeline(timeline) }
+    for action in actions { perform(action, now, &tasks) }
   }
 
   private mutating func perform(
@@ -157,7 +164,7 @@ struct MonitorLoop: ControlLoop {
       availability.update(view, nowMilliseconds: now)
       onView(view)
     case .note(let note): onNote(note)
-    case .timeline(let timeline): onTimeline(timeline)
+    case .timeline: break
     case .watchSentinels(let addresses): watch(addresses, &tasks)
     }
   }

@@ -22,14 +22,17 @@ struct NodeWorker: Sendable {
       handshake: NodeIdentity.handshake,
       onLost: { [inbox, address] in inbox.post(.nodeClosed(address)) })
     var restart = RestartCheck(runID: knownRunID)
+    let mayFailOver = configuration.fastFailover != .never
     for await _ in requests {
       do throws(ConnectionError) {
         let replies = try await connection.ask(
-          NodeIdentity.commands(withMaintenance: configuration.fastFailover != .never),
+          NodeIdentity.commands(withMaintenance: mayFailOver)
+            + (mayFailOver ? [NodeIdentity.diskCheck] : []),
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
-        let identity = try await restart.complete(
+        var identity = try await restart.complete(
           try NodeIdentity(replies: replies), on: &connection,
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
+        if mayFailOver { identity.readDiskCheck(replies.last) }
         inbox.post(.nodeProbed(address, identity))
         await connection.reauthenticate()
       } catch {

@@ -146,8 +146,7 @@ extension Feature {
   fileprivate var tradeOff: String {
     switch self {
     case .fastFailover:
-      "replaces a crashed master immediately. Cost: restarting the master causes a failover too, "
-        + "unless you first run 'holdfast maintenance 10m'."
+      "replaces a crashed master immediately. Cost: restarting the master causes a failover too."
     case .repointing:
       "connects the replicas to a new master sooner. Cost: Holdfast's Redis user may run REPLICAOF."
     case .hostLoss:

@@ -99,7 +99,9 @@ struct ClusterCheckTests {
     facts.nodes[0].info["acl-user"] = "holdfast"
     facts.nodes[0].missingPermissions = ["CLUSTER SLOTS"]
     let advice = Doctor.examine(facts).first { $0.code == "acl-too-narrow" }?.advice ?? ""
-    #expect(advice.hasSuffix("+cluster|nodes +cluster|slots +cluster|failover +client|list."))
+    #expect(
+      advice.hasSuffix(
+        "+cluster|nodes +cluster|slots +cluster|failover +client|list +client|pause."))
   }
 
   @Test func unconvertedAttachedKeysAreReported() {

@@ -46,14 +46,27 @@ struct FeatureTests {
     #expect(renamed.first?.advice.hasSuffix("Remove rename-command for REPLICAOF.") == true)
   }
 
-  @Test func pausingIsNeededOnlyWithSentinelHostLossAndDurability() {
-    #expect([Feature.hostLoss, .durability].permissions(in: .sentinel).contains(.replicaPause))
-    #expect(![Feature.hostLoss].permissions(in: .sentinel).contains(.replicaPause))
-    #expect(!Feature.allCases.permissions(in: .cluster).contains(.replicaPause))
+  @Test func pausingIsNeededOnlyForFastFailover() {
+    #expect([Feature.fastFailover].permissions(in: .sentinel).contains(.clientPause))
+    #expect([Feature.fastFailover].permissions(in: .cluster).contains(.clientPause))
+    #expect(![Feature.repointing, .durability].permissions(in: .sentinel).contains(.clientPause))
     let found = findings {
-      $0.nodes[1].deniedPermissions = [DeniedPermission(.replicaPause, .command)]
+      $0.nodes[1].deniedPermissions = [DeniedPermission(.clientPause, .command)]
     }
     #expect(found.map(\.advice) == ["Run ACL SETUSER USER +client|pause on every node."])
+  }
+
+  @Test(arguments: [
+    ("{title}", false), ("{title} holdfast-guard@1700000000", true),
+    ("{title} holdfast-guard@1600000000", false),
+  ])
+  func aNodeIsGuardedOnlyIfTheGuardRanAtItsLastStart(title: String, isGuarded: Bool) {
+    let found = findings {
+      $0.nodes[1].settings["proc-title-template"] = title
+      $0.nodes[1].info["server_time_usec"] = "1700003601000000"
+      $0.nodes[1].info["uptime_in_seconds"] = "3600"
+    }
+    #expect(found.map(\.code) == (isGuarded ? [] : ["node-unguarded"]))
   }
 
   @Test func aCommandThatIsAlwaysNeededIsReportedOnce() throws {
@@ -106,7 +119,7 @@ struct FeatureTests {
     #expect(pause { $0.isDurabilityReplicated = true } == [700, 1200, 7500])
     let unpaused = pause {
       ($0.isDurabilityReplicated, $0.nodes[1].deniedPermissions) = (
-        true, [DeniedPermission(.replicaPause, .command)]
+        true, [DeniedPermission(.clientPause, .command)]
       )
     }
     #expect(unpaused == [1500, 2000, 7500])

@@ -52,6 +52,16 @@ import Testing
     #expect(!Self.isFailoverRequested(offsets: (1500, 1200)) { _ in Self.records(recorded) })
   }
 
+  @Test(arguments: [(2000, true), (100, false)] as [(Int64, Bool)])
+  func unevenReplicasAreSafeOnceTheLeaderWouldReadThemAgain(age: Int64, isSafe: Bool) {
+    let isRequested = Self.isFailoverRequested(offsets: (1500, 1200)) { _ in
+      var records = Self.records((900, 900))
+      for index in records.indices { records[index].infoAgeMilliseconds = age }
+      return records
+    }
+    #expect(isRequested == isSafe)
+  }
+
   @Test func aLaggingReplicaThatCannotWinIsHarmless() {
     #expect(Self.isFailoverRequested(offsets: (1500, 1200)) { _ in Self.records((1201, 1100)) })
   }

@@ -30,6 +30,12 @@ import Testing
     }
   }
 
+  private static func restartWithAllData(_ driver: inout Driver) {
+    driver.nodes[a] = .promoted("run-a2", at: 1001)
+    driver.nodes[b] = .says(
+      NodeIdentity(role: "slave", runID: "run-b", offset: 1000, replicationID: "history-1"))
+  }
+
   /// Cases in which the sentinels say something else than in a plain crash.
   static let spoken = [
     "one of three sentinels has lost it", "no majority answers", "its replicas are never promoted",
@@ -149,24 +155,24 @@ import Testing
   }
 
   /// systemd restarts a service after 100 ms: the last refusal is older than the decision.
-  @Test func aServiceThatIsBackAfterAMomentIsNotReplaced() {
+  @Test func aMasterThatIsSoonBackWithAllDataIsNotReplaced() {
     for back in stride(from: Int64(60), through: 145, by: 5) {
       var driver = Self.serving()
       driver.nodes[Self.a] = .dead
       driver.report(.closed)
       driver.pass(back, tick: 5, each: Self.lost)
-      driver.nodes[Self.a] = .master("run-a2")
+      Self.restartWithAllData(&driver)
       driver.pass(2000, tick: 5) { $0.pollAll(names: Self.a) }
       #expect(driver.commanded.isEmpty, "back after \(back) ms")
     }
   }
 
-  @Test func aServiceThatIsRestartedAtOnceIsNotReplaced() {
+  @Test func aMasterThatRestartsWithAllDataIsUsedAgain() {
     var driver = Self.serving()
     driver.nodes[Self.a] = .dead
     driver.report(.closed)
     driver.pass(60, tick: 5, each: Self.lost)
-    driver.nodes[Self.a] = .master("run-a2")
+    Self.restartWithAllData(&driver)
     driver.pass(2000) { $0.pollAll(names: Self.a) }
     #expect(driver.commanded.isEmpty)
     #expect(driver.view.runID == "run-a2")
@@ -179,7 +185,7 @@ import Testing
     driver.report(.closed)
     while driver.commanded.isEmpty { driver.pass(5, tick: 5, each: Self.lost) }
     let told = driver.now
-    driver.nodes[Self.a] = .master("run-a2")
+    Self.restartWithAllData(&driver)
     driver.pass(400, tick: 5) { $0.pollAll(names: Self.a) }
     #expect(!driver.isServing, "\(driver.now - told) ms after a failover was asked for")
     driver.pass(600, tick: 5) { $0.pollAll(names: Self.a) }
@@ -222,7 +228,7 @@ import Testing
     #expect(driver.commanded.first?.sentinel == Driver.sentinels[1], "\(driver.notes.suffix(4))")
   }
 
-  @Test func aFlappingServiceIsLeftToSentinel() {
+  @Test func everyCrashGetsAFastFailover() {
     var driver = Self.serving()
     for life in 2...5 {
       driver.nodes[Self.a] = .dead
@@ -234,10 +240,6 @@ import Testing
       driver.pass(2000) { $0.pollAll(names: Self.a) }
       #expect(driver.view.runID == "run-a\(life)")
     }
-    #expect(driver.commanded.count == 2)
-    let reasons = driver.notes.compactMap { note in
-      if case .failoverNotHastened(_, let reason) = note { reason } else { nil }
-    }
-    #expect(reasons.count == 2 && reasons[0].contains("has changed 2 times in ten minutes"))
+    #expect(driver.commanded.count == 4)
   }
 }

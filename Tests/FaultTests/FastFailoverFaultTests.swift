@@ -46,7 +46,7 @@ struct FastFailoverFaultTests {
     }
   }
 
-  @Test("In maintenance a dead master is waited for")
+  @Test("In maintenance mode, a dead master is waited for, but a restarted one is replaced")
   func maintenance() async throws {
     try await withLab(.slowToFailOver()) { lab, daemon in
       let old = lab.initialMaster
@@ -62,11 +62,15 @@ struct FastFailoverFaultTests {
         }
         return true
       }
+      try await old.query(["CONFIG", "SET", "repl-diskless-sync", "yes"])
+      try await old.query(["CONFIG", "SET", "repl-diskless-sync-delay", "5"])
+      try await old.query(["CONFIG", "REWRITE"])
       await old.kill()
       try await daemon.waitForLog("holdfast:maintenance is set")
-      try await old.restart()
-      try await daemon.waitUntilServing(old)
       #expect(try await lab.currentMaster() === old)
+      try await old.restart()
+      try await daemon.waitUntilServing(insteadOf: old)
+      #expect(try await client.command("EXISTS", "holdfast:maintenance") == .integer(1))
     }
   }
 }

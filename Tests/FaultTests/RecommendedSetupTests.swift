@@ -76,6 +76,7 @@ struct RecommendedSetupTests {
           fastFailover: true
           repointReplicas: true
           hostLossMilliseconds: 600
+          slowReads: fail
         durability:
           mode: replicated
           replicas: in-sync
@@ -142,7 +143,9 @@ struct RecommendedSetupTests {
       #expect(first.contains("off  In-sync durability: it needs two connected replicas"))
       let text = user.folder.read("holdfastd.yaml")
       #expect(text.contains("cluster:\n  addresses:\n    - \(nodes[0])\n"))
-      #expect(text.hasSuffix("failover:\n  fastFailover: true\n  hostLossMilliseconds: 600\n"))
+      #expect(
+        text.hasSuffix(
+          "failover:\n  fastFailover: true\n  hostLossMilliseconds: 600\n  slowReads: fail\n"))
 
       let plain =
         ["--config", user.file]

@@ -73,6 +73,8 @@ package struct ForcedFailover: Sendable, Equatable {
   package var currentEpoch: UInt64
   /// The replica's replication offset in bytes.
   package var offset: UInt64
+  /// Whether to omit `FORCE`, because the master can still hand over all of its writes.
+  package var isCoordinated = false
 }
 
 /// An output of a ``ClusterTracker``, for its caller to perform.
@@ -107,9 +109,9 @@ package enum ClusterNote: Sendable, Equatable, CustomStringConvertible {
     case .nodeUnreachable(let node, let reason): "cluster node \(node) is unreachable: \(reason)"
     case .clusterAdopted(let seed, let reason): "switched to the cluster of \(seed): \(reason)"
     case .failoverForced(let master, let replica):
-      "master \(master) is unreachable; asked replica \(replica) for a fast failover"
+      "master \(master) is unavailable; asked replica \(replica) for a fast failover"
     case .failoverNotForced(let master, let reason):
-      "master \(master) is unreachable; skipping fast failover and waiting for the cluster: "
+      "master \(master) is unavailable; skipping fast failover and waiting for the cluster: "
         + reason
     case .quorum(let alive, let needed):
       "quorum \(alive < needed ? "lost" : "restored"): this host reaches \(alive) of the masters, "

@@ -1,14 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Starts an election before `cluster-node-timeout` when a master is provably dead or its host is
-/// lost.
+/// Starts an election before `cluster-node-timeout` when a master provably cannot take writes or
+/// its host is lost.
 ///
 /// `CLUSTER FAILOVER FORCE` skips all of the cluster's own checks: it deposes a live master, and it
 /// promotes a replica that lacks data. So these checks are made here, and the replica repeats those
 /// that can change atomically with the command (see ``ForcedFailover``).
 struct ClusterFastFailover {
-  /// A run of refused connections to one master, or a silence of its host.
+  private enum Cause {
+    /// The master refuses connections, or its host is silent.
+    case gone
+    /// It has restarted, and may have less data than a replica.
+    case restart
+    /// It rejects writes with `MISCONF`. Its replicas are still connected.
+    case diskError
+  }
+
+  /// An uninterrupted fault of one master.
   private struct Incident {
+    let cause: Cause
+    /// The state that a replica must have reached; nil to use the master's last reply.
+    var master: NodeIdentity?
     var since: Int64
     var silence: HostLossDetector?
     /// The replicas' current epoch, and when it was seen to change.
@@ -25,14 +37,22 @@ struct ClusterFastFailover {
     let size: Int
     /// The voters that answered their last probe as masters, however long ago that was.
     let answering: [ClusterMember]
+    /// Voters that may be held after a restart. They do not answer probes, but still vote.
+    let heldCount: Int
 
-    init(_ voters: [ShardTable.Shard], _ members: ClusterMembers, _ probes: ClusterProbes) {
+    init(
+      _ voters: [ShardTable.Shard], _ members: ClusterMembers, _ probes: ClusterProbes,
+      _ cause: Cause
+    ) {
       let masters: [ClusterMember] = voters.compactMap { members[$0.masterID] }
       size = voters.count
       answering = masters.filter { probes.identity(of: $0)?.isMaster == true }
+      heldCount = masters.count {
+        cause == .restart && !$0.isFailed && probes.result(at: $0.address) == .failed(.timedOut)
+      }
     }
 
-    func isMajority(_ count: Int) -> Bool { count * 2 > size }
+    func isMajority(_ count: Int) -> Bool { (count + heldCount) * 2 > size }
   }
 
   private struct Obstacle: Error {
@@ -67,6 +87,8 @@ struct ClusterFastFailover {
   private var maintenanceReadAt = Int64.min / 2
   private var incidents: [String: Incident] = [:]
   private var requestedAt = Int64.min / 2
+  /// The failovers after disk errors, by each shard's first slot.
+  private var flapping: [Int?: FlappingLimit] = [:]
 
   mutating func readMaintenance(_ value: Maintenance, at time: Int64) {
     guard time >= maintenanceReadAt else { return }
@@ -87,24 +109,49 @@ struct ClusterFastFailover {
   }
 
   mutating func update(
-    _ input: ClusterInput, _ silentHosts: inout SilentHosts, _ probes: inout ClusterProbes,
+    _ input: ClusterInput, _ holds: [MasterHold], _ silentHosts: inout SilentHosts,
+    _ probes: inout ClusterProbes,
     _ actions: inout [ClusterAction]
   ) {
     let voters = input.table.shards.compactMap { $0 }.filter { !$0.slots.isEmpty }
-    let gone = voters.filter {
-      let address = input.members[$0.masterID]?.address
-      return probes.result(at: address) == .failed(.refused) || silentHosts[address] != nil
+    let faulty = voters.compactMap { shard in
+      Self.incident(of: shard, input, holds, silentHosts, probes).map { (shard: shard, new: $0) }
     }
-    incidents = incidents.filter { id, _ in gone.contains { $0.masterID == id } }
+    incidents = incidents.filter { id, incident in
+      // The cluster never replaces a master with a disk error, so that incident starts over.
+      (incident.cause != .diskError || input.now - incident.since < Self.giveUpMilliseconds)
+        && faulty.contains { $0.shard.masterID == id && $0.new.cause == incident.cause }
+    }
     // All hosts use the same order.
-    for shard in gone.sorted(by: { $0.masterID < $1.masterID }) {
+    for (shard, new) in faulty.sorted(by: { $0.shard.masterID < $1.shard.masterID }) {
       guard let address = input.members[shard.masterID]?.address else { continue }
-      var incident = incidents[shard.masterID] ?? Incident(since: input.now)
+      var incident = incidents[shard.masterID] ?? new
       incident.silence = silentHosts[address]
       incident.since = incident.silence?.since ?? incident.since
       update(&incident, of: shard, at: address, voters, input, &probes, &actions)
       (incidents[shard.masterID], silentHosts[address]) = (incident, incident.silence)
     }
+  }
+
+  /// A new incident for the master's current fault; nil if it has none.
+  private static func incident(
+    of shard: ShardTable.Shard, _ input: ClusterInput, _ holds: [MasterHold],
+    _ silentHosts: SilentHosts, _ probes: ClusterProbes
+  ) -> Incident? {
+    guard let master = input.members[shard.masterID] else { return nil }
+    if let hold = holds.first(where: { $0.address == master.address }) {
+      var former = hold.former
+      former.offset = hold.offset
+      return Incident(cause: .restart, master: former, since: input.now)
+    }
+    if probes.result(at: master.address) == .failed(.refused) || silentHosts[master.address] != nil
+    {
+      return Incident(cause: .gone, since: input.now)
+    }
+    guard let node = probes.identity(of: master), node.isMaster, node.hasDiskError else {
+      return nil
+    }
+    return Incident(cause: .diskError, master: node, since: input.now)
   }
 
   private mutating func update(
@@ -113,11 +160,13 @@ struct ClusterFastFailover {
     _ actions: inout [ClusterAction]
   ) {
     let age = input.now - incident.since
-    guard age < Self.giveUpMilliseconds, incident.requestCount < Self.requestsMax else { return }
+    guard age < Self.giveUpMilliseconds,
+      incident.requestCount < Self.requestsMax || incident.cause == .restart
+    else { return }
     if incident.silence?.isUndecided(at: input.now) ?? true {
       gatherEvidence(shard, voters, incident, input, &probes)
     }
-    let electorate = Electorate(voters, input.members, probes)
+    let electorate = Electorate(voters, input.members, probes, incident.cause)
     var request: ForcedFailover?
     var obstacle: String?
     do throws(Obstacle) {
@@ -145,7 +194,13 @@ struct ClusterFastFailover {
     else { return }
     actions.append(.forceFailover(request))
     if incident.requestCount == 0 {
-      if let finding = incident.silence?.finding {
+      var finding = incident.silence?.finding
+      if incident.cause == .diskError {
+        finding = NodeIdentity.diskErrorReason
+        flapping[shard.slots.ranges.first?.lowerBound, default: FlappingLimit()].record(
+          at: input.now)
+      }
+      if let finding {
         actions.append(.note(.common(.masterUnreachableFromHere(address, reason: finding))))
       }
       actions.append(.note(.failoverForced(address, replica: request.replica)))
@@ -162,10 +217,11 @@ struct ClusterFastFailover {
   }
 
   private func isDue(_ incident: Incident, refusedAt: Int64, _ now: Int64) -> Bool {
-    let isDead =
-      refusedAt - incident.since >= Self.refusedMilliseconds
-      && now - refusedAt <= Self.refusalAgeMillisecondsMax
-    return incident.silence?.isLost ?? isDead
+    let isCertain =
+      incident.cause != .gone
+      || refusedAt - incident.since >= Self.refusedMilliseconds
+        && now - refusedAt <= Self.refusalAgeMillisecondsMax
+    return incident.silence?.isLost ?? isCertain
       && now - max(requestedAt, incident.epochChangedAt) >= Self.electionMilliseconds
       && now - incident.requestedAt >= Self.retryMilliseconds
   }
@@ -233,11 +289,18 @@ struct ClusterFastFailover {
     throw Obstacle("too few masters know that \(request.replica) is its replica")
   }
 
-  /// Chooses the replica with the highest offset. Ties go to the lowest id, so all hosts agree.
-  private func plan(
-    _ shard: ShardTable.Shard, at address: NodeAddress, _ incident: inout Incident,
+  /// The master's reply that a replica must have caught up with.
+  private func masterToReplace(
+    _ shard: ShardTable.Shard, at address: NodeAddress, _ incident: Incident,
     _ input: ClusterInput, _ probes: ClusterProbes
-  ) throws(Obstacle) -> ForcedFailover {
+  ) throws(Obstacle) -> NodeIdentity {
+    // Waiting would lose the replicas' data, so maintenance mode and the age limits are ignored.
+    if incident.cause == .restart, let former = incident.master { return former }
+    if incident.cause == .diskError, incident.requestCount == 0,
+      let reason = flapping[shard.slots.ranges.first?.lowerBound]?.obstacle(at: input.now)
+    {
+      throw Obstacle(reason)
+    }
     let key = MasterTracker.maintenanceKey
     switch maintenance {
     case .none: break
@@ -250,8 +313,23 @@ struct ClusterFastFailover {
     guard incident.since - maintenanceReadAt <= Self.masterAgeMillisecondsMax else {
       throw Obstacle("\(key) could not be read recently, so maintenance mode may be on")
     }
-    let master = last.reply.identity
+    return incident.master ?? last.reply.identity
+  }
 
+  /// Chooses the replica with the highest offset. Ties go to the host with the fewest masters, and
+  /// then to the lowest id, so all hosts agree.
+  private func plan(
+    _ shard: ShardTable.Shard, at address: NodeAddress, _ incident: inout Incident,
+    _ input: ClusterInput, _ probes: ClusterProbes
+  ) throws(Obstacle) -> ForcedFailover {
+    let master = try masterToReplace(shard, at: address, incident, input, probes)
+    let isCoordinated = incident.cause == .diskError
+    func rank(_ request: ForcedFailover) -> (UInt64, Int) {
+      (
+        isCoordinated ? 0 : request.offset,
+        -input.voters.count { $0.address?.host == request.replica.host }
+      )
+    }
     var best: ForcedFailover?
     var epoch: UInt64 = 0
     var refusing: [ClusterMember] = []
@@ -263,15 +341,23 @@ struct ClusterFastFailover {
         if !replica.isFailed { refusing.append(replica) }
         continue
       }
+      // The cluster never replaces a restarted master, so a loading replica must not block this.
+      if incident.cause == .restart, case .failed(let failure) = probes.result(at: replica.address),
+        failure.isLoading || input.now - incident.since > MasterRestart.checkMilliseconds
+      {
+        continue
+      }
       let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
       epoch = max(epoch, topology.currentEpoch)
       for node in topology.table.nodes where node.isConnected { connectedIDs.insert(node.id) }
       guard replica.allowsFailover, identity.replicationID == master.replicationID,
-        identity.offset >= master.offset, best.map({ identity.offset > $0.offset }) ?? true
+        identity.offset >= master.offset,
+        !isCoordinated || identity.isLinkedToMaster && !identity.hasDiskError
       else { continue }
-      best = ForcedFailover(
+      let request = ForcedFailover(
         replica: target, master: address, masterID: shard.masterID,
-        currentEpoch: topology.currentEpoch, offset: identity.offset)
+        currentEpoch: topology.currentEpoch, offset: identity.offset, isCoordinated: isCoordinated)
+      if best.map({ rank(request) > rank($0) }) ?? true { best = request }
     }
     if let known = incident.epoch, known != epoch { incident.epochChangedAt = input.now }
     incident.epoch = epoch
@@ -280,7 +366,11 @@ struct ClusterFastFailover {
       let name = replica.address?.description ?? replica.id
       throw Obstacle("replica \(name) refuses connections only from this host")
     }
-    guard let best else { throw Obstacle("no replica that may be promoted has all of its data") }
+    guard let best else {
+      throw Obstacle(
+        "no replica that may be promoted has all of its data"
+          + (isCoordinated ? " and can save to disk" : ""))
+    }
     guard best.currentEpoch == epoch else { throw Obstacle("an election is in progress") }
     return best
   }
@@ -299,10 +389,16 @@ struct ClusterFastFailover {
     guard !latest.isMaster, topology.table.myself?.masterID == shard.masterID else {
       throw Obstacle("replica \(address) no longer follows it")
     }
-    let isOnBus = topology.table.nodes.contains { $0.id == shard.masterID && $0.isConnected }
+    let isOnBus =
+      incident.cause == .gone
+      && topology.table.nodes.contains { $0.id == shard.masterID && $0.isConnected }
     // Links to a lost host stay open. The detector closes the replication link, and judges that.
     let isConnected = latest.isLinkedToMaster || report.reply.identity.isLinkedToMaster || isOnBus
-    guard !isConnected || incident.silence != nil else {
+    // A replica with another history has already copied the restarted master.
+    let mustBeDisconnected =
+      incident.cause == .gone
+      || incident.cause == .restart && latest.replicationID == incident.master?.replicationID
+    guard !isConnected || !mustBeDisconnected || incident.silence != nil else {
       throw Obstacle("replica \(address) is still connected to it")
     }
     return (address, report.reply.identity, topology)

@@ -80,6 +80,9 @@ package struct ClusterTracker: Sendable {
     return isRemembered || lastSwitch != nil || isMajority ? identity : nil
   }
 
+  /// The masters to hold until an event changes this value.
+  package var holds: [MasterHold] { publishers.compactMap { $0.restart?.hold } }
+
   /// The time within which the next tick is due.
   package var tickMilliseconds: Int64 { scheduler.tickMilliseconds }
 
@@ -116,7 +119,7 @@ package struct ClusterTracker: Sendable {
     let keeper = maintenanceKeeper
     if configuration.isFastFailoverEnabled {
       if let keeper { readMaintenance(from: keeper) }
-      fastFailover.update(input, &silentHosts, &probes, &actions)
+      fastFailover.update(input, holds, &silentHosts, &probes, &actions)
     }
     let needsSeeds = vacancy != nil
     // A remembered address may belong to someone else by now, so it is the last resort.
@@ -382,7 +385,7 @@ package struct ClusterTracker: Sendable {
     for index in publishers.indices {
       if let shard = table[index], let master = members[shard.masterID] {
         publishers[index].update(
-          shard, master: master, input, probes, configuration.whenImpossible, &notes)
+          shard, master: master, input, probes, configuration, &notes)
         publishers[index].askAboutAbsentReplicas(input, &probes)
       } else {
         publishers[index].vacate(reason: vacancy ?? "the shard has left the cluster")

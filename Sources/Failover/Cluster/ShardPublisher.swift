@@ -24,6 +24,9 @@ struct ShardPublisher {
   private var impossibleSince: Int64?
   private var replicaChanges = ReplicaChanges()
   private var absentReplicas = AbsentReplicas()
+  private var restartWatch = ShardRestartWatch()
+
+  var restart: MasterRestart? { restartWatch.restart }
 
   mutating func stalled() { (isStalled, isNewlyPromoted) = (isStalled || view.isServing, false) }
 
@@ -48,7 +51,7 @@ struct ShardPublisher {
   mutating func vacate(reason: String) {
     if masterID != nil { view.generation += 1 }
     (masterID, served, sinceMilliseconds, impossibleSince) = (nil, nil, nil, nil)
-    view.isFormerMasterResponsive = false
+    (view.isFormerMasterResponsive, restartWatch) = (false, ShardRestartWatch())
     (view.address, view.runID, view.replicaCount) = (nil, nil, 0)
     (view.shardReplicas, view.availableReplicaCount) = (nil, nil)
     view.state = .waiting(reason: reason)
@@ -56,7 +59,8 @@ struct ShardPublisher {
 
   mutating func update(
     _ shard: ShardTable.Shard, master: ClusterMember, _ input: ClusterInput,
-    _ probes: ClusterProbes, _ whenImpossible: WhenHopeless, _ notes: inout [ClusterNote]
+    _ probes: ClusterProbes, _ configuration: ClusterTracker.Configuration,
+    _ notes: inout [ClusterNote]
   ) {
     let wasServing = view.isServing
     let runID = probes.identity(of: master)?.runID
@@ -64,7 +68,8 @@ struct ShardPublisher {
     let isNewGeneration = master.id != masterID || master.address != view.address || isRestarted
     if isNewGeneration {
       isNewlyPromoted = masterID != nil && master.id != masterID
-      view.isFormerMasterResponsive = isNewlyPromoted && isHealthy(masterID, input, probes)
+      view.isFormerMasterResponsive =
+        isNewlyPromoted && restart == nil && isHealthy(masterID, input, probes)
       (masterID, view.address, view.runID) = (master.id, master.address, nil)
       view.generation += 1
       (confirmation, absentReplicas) = (VoterConfirmation(), AbsentReplicas())
@@ -75,6 +80,9 @@ struct ShardPublisher {
     answeringSince = runID == nil ? nil : answeringSince ?? input.now
 
     let followers = input.followers(of: shard)
+    if configuration.isFastFailoverEnabled {
+      restartWatch.update(master: master, followers, probes, now: input.now, &notes)
+    }
     // Without other replicas the former master counts, as with Sentinel. A node whose shard is
     // unknown may be that former master.
     let hasFormerMaster = followers.contains(where: \.isMaster) || input.table.hasUnplacedNode
@@ -89,7 +97,8 @@ struct ShardPublisher {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)
     }
     let isContinuing = wasServing && !isNewGeneration
-    let cause = whenImpossible == .fail ? whyImpossible(master, followers, input, probes) : nil
+    let cause =
+      configuration.whenImpossible == .fail ? whyImpossible(master, followers, input, probes) : nil
     impossibleSince = cause == nil ? nil : impossibleSince ?? input.now
     if let address = master.address, input.silentMasters.contains(address) {
       waitOrFail("\(address): \(SilentHosts.reason)", cause, input.now, &notes)
@@ -165,6 +174,7 @@ struct ShardPublisher {
     _ master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes, _ now: Int64,
     isContinuing: Bool
   ) -> String? {
+    if let reason = restart?.obstacle { return reason }
     // A busy node may still be the master, so its last reply stays valid.
     if isContinuing, case .failed(.busy) = probes.result(at: master.address) { return nil }
     var name: String { master.address?.description ?? "node \(master.id)" }

@@ -186,7 +186,7 @@ package struct ShardTimelines: Sendable {
       return timeline
     }
     timeline.evidence = "\(new.address) owns the shard's slots with a higher config epoch"
-    if old.hasFailed {
+    if old.hasFailed || old.hasRestarted || old.identity.hasDiskError {
       timeline.kind = .crash
     } else if let asked = requests[new.address], now - asked <= Self.switchoverMilliseconds {
       timeline.kind = .planned

@@ -41,6 +41,8 @@ public struct FixedTracker: Tracker, MonitorTracker {
     TrackerStatus(view: view)
   }
 
+  package var hold: MasterHold? { nil }
+
   /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
   public mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
     process(.observed(event), nowMilliseconds: nowMilliseconds).compactMap(TrackerAction.init)

@@ -18,6 +18,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
   private var fence = WriteFence()
   private var earlyCutOver = EarlyCutOverMachine()
   private var fastFailover = FastFailover()
+  private var restartWatch = RestartWatch()
   private var silentHosts = SilentHosts()
   private var repointer = ReplicaRepointer()
   private var timeline = TimelineRecorder()
@@ -37,6 +38,8 @@ public struct MasterTracker: Tracker, MonitorTracker {
 
   /// The last published view.
   public var view: MasterView { publisher.view }
+
+  package var hold: MasterHold? { restartWatch.hold }
 
   /// A snapshot for operators.
   public var status: TrackerStatus {
@@ -102,7 +105,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
       generation: election.generation, candidate: election.candidate, reset: election.reset,
       formerMaster: formerMaster, promotion: earlyCutOver.promotion, failover: fence.failover,
       promotionFence: fence.promotionFence, view: publisher.view, silentHosts: silentHosts,
-      cachedVotes: votes)
+      restart: restartWatch.restart(of: election.generation), cachedVotes: votes)
   }
 
   // MARK: Reconciliation
@@ -112,6 +115,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
     if mayRecount { sentinels.updateMembership(configuration, now, &effects) }
     var votes = input().votes
     election.updateCandidates(input(votes), &effects)
+    restartWatch.update(input(votes), &effects)
     if let decision = decide(input(votes)) {
       adopt(decision)
       // The name under which a node is counted depends on the master in use.
@@ -136,7 +140,12 @@ public struct MasterTracker: Tracker, MonitorTracker {
   private mutating func updateFastFailover(_ input: TrackerInput) -> Bool {
     let master = input.generation?.address
     silentHosts.prune(at: now) { $0 == master }
-    guard var detector = silentHosts[master] else { return fastFailover.update(input, &effects) }
+    guard var detector = silentHosts[master] else {
+      if let since = fastFailover.listsNeededSince(input) {
+        sentinels.expireReplicaLists(before: since)
+      }
+      return fastFailover.update(input, &effects)
+    }
     defer { silentHosts[master] = detector }
     return fastFailover.update(&detector, input, &effects)
   }
@@ -154,7 +163,12 @@ public struct MasterTracker: Tracker, MonitorTracker {
     guard let new = election.adopt(decision, before) else { return earlyCutOver.reported(at: now) }
     if let old = before.generation {
       if before.promotion != nil { effects.log(.generationAbandoned(old.number, old.address)) }
-      fastFailover.masterChanged(at: now)
+      if silentHosts[old.address] != nil || old.lastIdentity.hasDiskError {
+        fastFailover.liveMasterReplaced(at: now)
+      }
+    }
+    if configuration.repointsReplicas, let failover = before.failover, failover.isForced {
+      repointer.failoverAccepted(by: failover.leader, sentAt: now)
     }
     timeline.switched(to: new, decision, stalledAt: publisher.stallLoggedAt, before, &effects)
     fence.masterChanged(to: new)

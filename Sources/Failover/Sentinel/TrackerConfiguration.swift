@@ -80,6 +80,8 @@ public struct TrackerConfiguration: Sendable {
   public var fastFailoverDelayMilliseconds: Int64 = 0
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
+  /// Whether replicas are also repointed in a switchover that another client has requested.
+  package var repointsReplicas = false
   /// How long requests wait for a master.
   public var waitMilliseconds: Int64 = 15_000
   /// How long to wait for an unreachable leader, even if requests time out sooner. It may still

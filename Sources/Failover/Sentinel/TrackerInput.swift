@@ -16,6 +16,7 @@ struct TrackerInput {
   var promotionFence: Fence?
   var view = MasterView.initial
   var silentHosts = SilentHosts()
+  var restart: MasterRestart?
   /// Saves counting the votes again in steps that cannot change them.
   var cachedVotes: Votes?
 
@@ -63,10 +64,10 @@ struct TrackerInput {
     return replica.isReplica(of: generation.address, master)
   }
 
-  /// Whether the master refuses connections or its host is silent. A forced failover is then not a
-  /// planned one.
+  /// Whether the master refuses connections, has restarted with older data, or has a silent host. A
+  /// forced failover is then not a planned one.
   func isGone(_ master: NodeAddress) -> Bool {
-    nodes.isRefusing(master) || silentHosts[master] != nil
+    nodes.isRefusing(master) || silentHosts[master] != nil || restart?.hold?.address == master
   }
 
   /// Whether a failover may change the node's role, or has just changed it.

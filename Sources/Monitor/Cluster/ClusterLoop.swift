@@ -35,6 +35,7 @@ struct ClusterLoop: ControlLoop {
   private var tracker: ClusterTracker
   private var availability = Availability()
   private var nodes: [NodeAddress: Node] = [:]
+  private var holds: MasterHolds
   private var hostLoss: HostLossWorkers
   private var strayKeys = StrayKeySuspicion()
 
@@ -47,6 +48,7 @@ struct ClusterLoop: ControlLoop {
     self.group = group
     self.inbox = inbox
     self.onTimeline = onTimeline
+    holds = MasterHolds(configuration, group)
     hostLoss = HostLossWorkers(configuration, group, inbox)
     var settings = ClusterTracker.Configuration(seeds: watch.seeds)
     settings.identity = watch.identity
@@ -81,6 +83,7 @@ struct ClusterLoop: ControlLoop {
       case .event, .note, .failoverAccepted: break
       }
     }
+    holds.update(tracker.holds)
     hostLoss.watch(tracker.view.shards.map(\.address), isUrgent: false, &tasks)
   }
 
@@ -92,6 +95,7 @@ struct ClusterLoop: ControlLoop {
   mutating func end() {
     for node in nodes.values { node.requests.finish() }
     nodes = [:]
+    holds.update([])
     hostLoss.end()
   }
 
@@ -101,7 +105,8 @@ struct ClusterLoop: ControlLoop {
     let actions = tracker.handle(event, nowMilliseconds: now)
     if let identity = tracker.confirmedIdentity, identity != earlier { watch.onIdentity(identity) }
     let ended = timelines.update(tracker, actions: actions, nowMilliseconds: now)
-    defer { for timeline in ended { onTimeline(timeline) } }
+    // Timelines precede the view, so that lost logouts are enforced before requests resume.
+    for timeline in ended { onTimeline(timeline) }
     for action in actions {
       switch action {
       case .probe(let address, let probe): send(probe, to: address, now, &tasks)

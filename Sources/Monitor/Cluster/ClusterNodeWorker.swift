@@ -10,6 +10,7 @@ struct ClusterNodeWorker {
 
   private let address: NodeAddress
   private let usesTLS: Bool
+  private let checksDisk: Bool
   private let timeoutMilliseconds: Int64
   private let inbox: Inbox
   private var connection: KeptConnection
@@ -28,6 +29,7 @@ struct ClusterNodeWorker {
   ) {
     self.address = address
     self.inbox = inbox
+    checksDisk = configuration.fastFailover != .never
     usesTLS = configuration.redisTLS != nil
     timeoutMilliseconds = configuration.timings.probeTimeoutMilliseconds
     connection = KeptConnection(
@@ -101,7 +103,8 @@ struct ClusterNodeWorker {
     if hasMyID { commands.append(["CLUSTER", "MYID"]) }
     let clusterCount = commands.count
     commands += NodeIdentity.commands(withMaintenance: probe.withMaintenance)
-    let replies = try await connection.ask(commands, timeoutMilliseconds: timeoutMilliseconds)
+    if checksDisk { commands.append(NodeIdentity.diskCheck) }
+    var replies = try await connection.ask(commands, timeoutMilliseconds: timeoutMilliseconds)
     guard replies.count > commands.count else {
       throw ConnectionError(failure: .malformed("too few replies"))
     }
@@ -109,7 +112,8 @@ struct ClusterNodeWorker {
     for case .error(let message) in replies.prefix(probe.withTopology ? 3 : 1) {
       throw .classify(message)
     }
-    let identity = try NodeIdentity(replies: [replies[0], replies[clusterCount + 1]])
+    var identity = try NodeIdentity(replies: [replies[0], replies[clusterCount + 1]])
+    if checksDisk { identity.readDiskCheck(replies.popLast()) }
     var nodeID = hasMyID ? try readID(replies[clusterCount]) : nil
     var topology: ClusterReply.Topology?
     if probe.withTopology {

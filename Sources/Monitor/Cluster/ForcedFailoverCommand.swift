@@ -17,8 +17,8 @@ struct ForcedFailoverCommand: Sendable {
     case failed(String)
   }
 
-  /// The arguments are the current epoch, the master's id and the replica's offset. The result is
-  /// `OK`, or the check that failed.
+  /// The arguments are the current epoch, the master's id and the replica's offset, which is omitted
+  /// for a coordinated failover. The result is `OK`, or the check that failed.
   static let script = """
     local function field(text, name)
       return string.match(text, '\\n' .. name .. ':([^\\r\\n]*)')
@@ -29,11 +29,15 @@ struct ForcedFailoverCommand: Sendable {
     if string.match(redis.call('CLUSTER', 'NODES'), ' myself,%S+ (%S+)') ~= ARGV[2] then
       return 'master'
     end
+    if not ARGV[3] then return redis.call('CLUSTER', 'FAILOVER') end
     local replication = redis.call('INFO', 'replication')
     if field(replication, 'master_link_status') ~= 'down' then return 'link' end
     if field(replication, 'slave_repl_offset') ~= ARGV[3] then return 'offset' end
     return redis.call('CLUSTER', 'FAILOVER', 'FORCE')
     """
+
+  /// Lets the script run under `replica-serve-stale-data no`. Redis 6.2 has no such flags.
+  private static let allowingStale = "#!lua flags=no-writes,allow-stale\n"
 
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
@@ -43,10 +47,16 @@ struct ForcedFailoverCommand: Sendable {
     do throws(ConnectionError) {
       let connection = try await dialer.open()
       defer { connection.close() }
-      let arguments = ["\(request.currentEpoch)", request.masterID, "\(request.offset)"]
-      let replies = try await connection.ask(
-        [["EVAL", Self.script, "0"] + arguments],
-        timeoutMilliseconds: configuration.timings.queryTimeoutMilliseconds)
+      let arguments =
+        ["\(request.currentEpoch)", request.masterID]
+        + (request.isCoordinated ? [] : ["\(request.offset)"])
+      var replies: [RESPValue] = []
+      for script in [Self.script, Self.allowingStale + Self.script] {
+        replies = try await connection.ask(
+          [["EVAL", script, "0"] + arguments],
+          timeoutMilliseconds: configuration.timings.queryTimeoutMilliseconds)
+        guard case .error(let text)? = replies.first, text.hasPrefix("MASTERDOWN") else { break }
+      }
       if case .error(let text)? = replies.first { return .failed(text) }
       return replies.first?.text == "OK" ? .accepted : .declined
     } catch {

@@ -190,6 +190,13 @@ extension NodeIdentity {
     if replies.count > 2 { maintenance = Self.maintenance(replies[2]) }
   }
 
+  /// Redis rejects this whenever a disk error makes it reject writes.
+  static let diskCheck = ["PING"]
+
+  mutating func readDiskCheck(_ reply: RESPValue?) {
+    if case .error(let text)? = reply { hasDiskError = text.hasPrefix("MISCONF") }
+  }
+
   private mutating func readMaster(_ info: RESPValue) {
     offset = info.infoField("master_repl_offset").flatMap { UInt64($0) } ?? 0
     backlogOffset = info.infoField("repl_backlog_first_byte_offset").flatMap { UInt64($0) } ?? 0

@@ -7,10 +7,11 @@ import Wording
 
 struct Maintenance: ParsableCommand {
   static let configuration = CommandConfiguration(
-    abstract: "Suspend fast failover while you restart Redis.",
+    abstract: "Suspend fast failover for a while.",
     discussion: """
       Sets the key \(MasterTracker.maintenanceKey) in database 0. It suspends failover.fastFailover \
-      on all hosts until it expires. Sentinel still fails over after down-after-milliseconds.
+      on all hosts until it expires. Sentinel still fails over after down-after-milliseconds, \
+      and a master that restarts with older data is still replaced.
 
         holdfast maintenance 10m    suspend fast failover for ten minutes
         holdfast maintenance off    end maintenance now

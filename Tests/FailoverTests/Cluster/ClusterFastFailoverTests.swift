@@ -52,6 +52,19 @@ struct ClusterFastFailoverTests {
     #expect(host.route(0) == 6)
   }
 
+  @Test func equalReplicasAreChosenSoThatMastersSpread() {
+    // Replica 3 shares a host with master 1.
+    let cluster = SimulatedCluster(replicasEach: 2) {
+      NodeAddress(host: "host\($0 == 3 ? 1 : $0)", port: 7000 + $0)
+    }
+    let host = SimulatedHost(cluster, fastFailover: true)
+    cluster.run(for: 100)
+    cluster.set(0, .dead)
+    host.request(0)
+    cluster.run(for: 400)
+    #expect(host.route(0) == 6)
+  }
+
   @Test func nofailoverIsRespected() {
     for node in cluster.nodes.indices { cluster.nodes[node].lines[3].allowsFailover = false }
     kill(andRun: 400)

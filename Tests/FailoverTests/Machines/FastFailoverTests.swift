@@ -62,9 +62,26 @@ import Testing
     #expect([first, early, late] == [0, 0, 1])
   }
 
-  @Test mutating func aFlappingMasterIsLeftToSentinel() {
-    for _ in 0..<2 { machine.masterChanged(at: input.now) }
+  @Test mutating func theFlappingLimitDoesNotDelayACrash() {
+    for _ in 0..<2 { machine.liveMasterReplaced(at: input.now) }
     let requests = fail(6)
-    #expect(requests.isEmpty)
+    #expect(requests == [3])
+  }
+
+  @Test(arguments: [(1, false, true), (2, false, false), (0, true, false)])
+  mutating func aFullDiskCausesAFailoverButNoLoop(
+    earlierCount: Int, isReplicaFull: Bool, isRequested: Bool
+  ) {
+    for _ in 0..<earlierCount { machine.liveMasterReplaced(at: input.now) }
+    var (master, replica) = (NodeIdentity.masterA(), NodeIdentity.replicaB())
+    (master.hasDiskError, replica.hasDiskError) = (true, isReplicaFull)
+    let requests = (1...6).filter { _ in
+      input.now += 80
+      machine.probed(nodeA, .identified(master), input)
+      input.poll(0...2, master: nodeA)
+      input.probe(nodeB, .identified(replica))
+      return machine.update(input, &effects)
+    }
+    #expect(requests == (isRequested ? [1] : []))
   }
 }

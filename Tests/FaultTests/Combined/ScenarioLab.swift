@@ -93,6 +93,7 @@ extension Scenario.Settings {
     var arguments = setting(
       "failover.waitMilliseconds=\(waitMilliseconds)", "failover.fastFailover=\(usesFastFailover)",
       "failover.repointReplicas=\(repointsReplicas)",
+      "failover.slowReads=\(retriesSlowReads ? "retry" : "fail")",
       "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
     if durability != .async {
       // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.

@@ -9,7 +9,7 @@ from guarded_events import GUARDED_EVENTS, LOST_MAJORITY, cold_start
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
 from hostlab.oracle import LOST, Symptoms
-from routine_events import EVENTS
+from routine_events import EVENTS, kill_without_stale_reads
 
 # Longer than any case, so that only Holdfast can cause a failover.
 SERVER_TIMEOUT_MILLISECONDS = 600_000
@@ -34,6 +34,8 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
               for name, event in reversed(EVENTS.items())}
     yield from events.items()
     yield "clean restart, ACLs", Case(events["clean restart"].check, replace(plain, uses_acls=True))
+    yield "kill, replicas serve no stale data", Case(
+        partial(event_check.check, replace(EVENTS["kill"], run=kill_without_stale_reads)), plain)
     for name, event in GUARDED_EVENTS.items():
         yield f"guarded {name}", Case(partial(event_check.check, event), plain)
     yield "guarded clean restart, TLS and ACLs", Case(

@@ -12,9 +12,6 @@ from routine_events import Event, frozen
 from stage import Stage
 
 STALL = "stall"
-# Stalls with a recognizable cause have their own names, so that a known issue need not excuse every stall.
-UNEVEN_STALL, FLAPPING_STALL = "stall after uneven replication", "stall at the third failover"
-LOGGED_CAUSES = {"although another one has more data": UNEVEN_STALL, "times in ten minutes": FLAPPING_STALL}
 # Some stalls begin only when a probe has timed out or a sentinel has reconnected, so earlier writes prove nothing.
 OBSERVED_SECONDS = 3.0
 # Several times a fast failover, and shorter than the sentinels' polling period.
@@ -24,9 +21,9 @@ RECOVERY_TIMEOUT_MILLISECONDS = 2000
 
 
 class Stalled(Exception):
-    def __init__(self, symptom: str, detail: str) -> None:
+    def __init__(self, detail: str) -> None:
         super().__init__(detail)
-        self.symptom, self.moment = symptom, time.monotonic()
+        self.moment = time.monotonic()
 
 
 class TestStage(Stage):
@@ -36,8 +33,8 @@ class TestStage(Stage):
             wait_for_writes([self.app], OBSERVED_SECONDS, RESUME_SECONDS - OBSERVED_SECONDS)
         except RuntimeError:
             waiting = sum(not client.has_written_since(moment) for client in self.app.clients)
-            raise Stalled(self._cause(), f"{waiting} of {len(self.app.clients)} clients did not resume within "
-                                         f"{RESUME_SECONDS:g} s") from None
+            raise Stalled(f"{waiting} of {len(self.app.clients)} clients did not resume within "
+                          f"{RESUME_SECONDS:g} s") from None
 
     def immediately(self) -> contextlib.AbstractContextManager[None]:
         # Freezing the daemon makes it lose this race on every machine.
@@ -57,10 +54,6 @@ class TestStage(Stage):
         super().recover()
         self.lab.set_sentinel_polling()
 
-    def _cause(self) -> str:
-        log = self.lab.log_of(self.app.name, 30)
-        return next((symptom for text, symptom in LOGGED_CAUSES.items() if text in log), STALL)
-
 
 def check(event: Event, lab: HostLab, settings: list[str]) -> oracle.Symptoms:
     lab.set_timeouts(lab.setup.timeout_milliseconds)
@@ -70,7 +63,7 @@ def check(event: Event, lab: HostLab, settings: list[str]) -> oracle.Symptoms:
         event.run(stage)
     except Stalled as stall:
         # Later errors depend on how long the lab takes to end the stall.
-        symptoms[stall.symptom], until = str(stall), stall.moment
+        symptoms[STALL], until = str(stall), stall.moment
         if not lab.available([stage.master]):
             lab.set_timeouts(RECOVERY_TIMEOUT_MILLISECONDS)
     stage.recover()

@@ -15,7 +15,7 @@ from apps import wait_for_writes
 from hostlab.lab import MASTER_HOST, SERVER_HOSTS, SMALL_DISK_BYTES
 from stage import SLOW_LOAD, SLOW_SAVE, Stage
 
-from process_lab import Process
+from process_lab import Process, poll
 
 # systemd's default RestartSec, and one that outlasts the servers' own failover.
 RESTART_SECONDS, DELAYED_RESTART_SECONDS = 0.1, 15
@@ -52,6 +52,12 @@ def frozen(*processes: Process) -> Iterator[None]:
 def kill(stage: Stage) -> None:
     stage.master.kill()
     stage.hold()
+
+
+def kill_without_stale_reads(stage: Stage) -> None:
+    for replica in stage.replicas:
+        replica.configure({"replica-serve-stale-data": "no"})
+    kill(stage)
 
 
 def lose_host(stage: Stage) -> None:
@@ -133,6 +139,11 @@ def reboot_each_host(stage: Stage) -> None:
     for host in SERVER_HOSTS:
         stage.recover()
         stage.lab.wait_until_ready()
+        if stage.lab.setup.is_cluster:
+            # The command fails until the daemon has seen that the last host's nodes are in sync.
+            poll("spread masters", lambda: stage.lab.start_switchover("--spread").wait(60) == 0, 0.5)
+            stage.recover()
+            stage.lab.wait_until_ready()
         reboot(stage, host)
 
 

@@ -11,6 +11,8 @@ final class SimulatedClusterHost {
   private(set) var fastFailoverCount = 0
   /// Whether the node with this index answers `CLUSTERDOWN`.
   var isClusterDown: (Int) -> Bool = { _ in false }
+  /// Starts a plain `CLUSTER FAILOVER` on the replica with this index.
+  var switchOver: (Int) -> Void = { _ in }
   private let servers: SimulatedServers
   private let locks: SimulatedLocks
   private let heartbeats: SimulatedHeartbeats?
@@ -55,6 +57,7 @@ final class SimulatedClusterHost {
       rig.worker.tick(nowMilliseconds: model.now)
     }
     for event in heartbeats?.watch(masters, at: model.now) ?? [] { handle(.hostLoss(event)) }
+    servers.hold(tracker.holds)
     locks.step()
     rig.endIteration()
     for (id, connection) in rig.sortedConnections where rig.connections[id] === connection {
@@ -117,7 +120,8 @@ final class SimulatedClusterHost {
       case .forceFailover(let request):
         let port = request.replica.port
         model.nodes[port - 7000].offset = UInt64(servers[port].offset)
-        guard model.force(request) else { continue }
+        if request.isCoordinated { switchOver(port - 7000) }
+        guard request.isCoordinated || model.force(request) else { continue }
         fastFailoverCount += 1
         send(.forceAccepted(request), after: 2)
       case .queryLink(let query):

@@ -95,6 +95,16 @@ final class SimulatedServers {
 
   func stopPersisting(_ index: Int) { states[index].disk = nodes[index].server.store.values }
 
+  func hold(_ holds: [MasterHold]) {
+    for redis in instances {
+      let node = redis.node
+      let hold = holds.first { $0.address.port == node.port }
+      let begins = !node.isHeld && node.isAlive && hold?.applies(to: identity(of: node)) == true
+      node.isHeld = begins || node.isHeld && hold != nil
+      for state in states where begins && state.source === redis { disconnect(state) }
+    }
+  }
+
   func takeSpare() -> Int? { spare.take() }
 
   // MARK: Queries
@@ -103,7 +113,7 @@ final class SimulatedServers {
     let redis = self[node.port]
     let replicas = redis.connectedReplicas
     var identity = node.identity(replicas: replicas.count { $0.offset != nil })
-    identity.replicas = replicas
+    (identity.replicas, identity.hasDiskError) = (replicas, node.isDiskFull)
     if node.isLoading {
       identity.maintenance = .unreadable(SimulatedRedis.loading)
     } else if node.isMaster, redis.restartedAt != nil {
@@ -160,7 +170,7 @@ final class SimulatedServers {
     // Drawn faults get slower links, so that more of them hit a resync.
     case .connecting:
       state.link = .handshake(until: now + delay(upTo: scenario.event == nil ? 120 : 4))
-    case _ where source.node.isFrozen || node.isLagging: break
+    case _ where source.node.isFrozen || source.node.isHeld || node.isLagging: break
     case .handshake(let until): if now >= until { resynchronize(state, from: source) }
     case .awaitingSnapshot(let until):
       guard now >= until else { return }

@@ -50,6 +50,9 @@ final class SimulatedShards: SimulatedDeployment {
     host = SimulatedClusterHost(model, servers, configure)
     states = servers.nodes.map { _ in NodeState() }
     host.isClusterDown = { [unowned self] in isClusterDown(at: $0) }
+    host.switchOver = { [unowned self] replica in
+      if let master = model.master(of: replica) { states[master].switchover = (replica, model.now) }
+    }
     for (node, redis) in servers.instances.enumerated() {
       rig.masters[redis.server.port] = redis.server
       redis.server.fault = { [unowned self] in $1.redirect { route($0, at: node) } }

@@ -55,7 +55,9 @@ extension ModelDeployment {
 
   func answer(of sentinel: ModelSentinel, withLists: Bool) -> SentinelPoll {
     let peers = sentinel.members.sorted { $0.key < $1.key }.map {
-      PeerSentinel(address: $0.value.address, id: $0.value.id)
+      let isDead = servers != nil && self.sentinel(at: $0.value.address)?.isAlive == false
+      return PeerSentinel(
+        address: $0.value.address, id: $0.value.id, flags: isDead ? .disconnected : [])
     }
     let port = sentinel.stale?.master ?? sentinel.named
     var flags: InstanceFlags = []

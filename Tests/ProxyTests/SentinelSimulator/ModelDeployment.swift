@@ -80,6 +80,7 @@ final class ModelDeployment {
     configuration.earlyCutOver = earlyCutOver
     configuration.fastFailover = fastFailover
     configuration.hostLoss = rig.worker.configuration.hostLoss
+    configuration.repointsReplicas = servers?.scenario.settings.repointsReplicas ?? false
     tracker = MasterTracker(configuration: configuration)
     sentinels = (1...3).map { ModelSentinel(number: $0, master: 7001, deployment: self) }
     for node in nodes { rig.masters[node.port] = node.server }
@@ -271,6 +272,7 @@ final class ModelDeployment {
   }
 
   private func replicate() {
+    servers?.hold(tracker.hold.map { [$0] } ?? [])
     if let servers { return servers.advance(to: now) }
     for node in nodes where node.isAlive && node.isMaster { node.remember(at: now) }
     for replica in nodes where replica.isResponsive {

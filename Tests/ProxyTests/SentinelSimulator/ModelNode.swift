@@ -26,6 +26,8 @@ final class ModelNode {
   /// Whether its host is off the network, so that nothing is refused or acknowledged.
   var isHostLost = false
   var isLoading = false
+  /// Whether a daemon holds it after a restart. Only its cluster bus still works.
+  var isHeld = false { didSet { if isHeld != oldValue { isPaused = isHeld } } }
   var isDiskFull = false
   /// For controls: the servers promote it whatever it lacks, and the daemon cannot know that.
   var isFavored = false
@@ -57,7 +59,9 @@ final class ModelNode {
   var isMaster: Bool { master == nil }
   var offset: Int { server.store.executed.count }
   var isResponsive: Bool { isAlive && !isFrozen && !isIsolated }
-  var probeFailure: ProbeFailure? { isHostLost || isFrozen ? .timedOut : isAlive ? nil : .refused }
+  var probeFailure: ProbeFailure? {
+    isHostLost || isFrozen || isHeld ? .timedOut : isAlive ? nil : .refused
+  }
 
   func identity(replicas: Int) -> NodeIdentity {
     NodeIdentity(
@@ -161,6 +165,7 @@ final class ModelNode {
 
   func kill() {
     isAlive = false
+    isHeld = false
     (isFrozen, isPaused, isLoading) = (false, false, false)
     waiting = []
     for connection in server.readyConnections { connection.end() }

@@ -11,7 +11,7 @@ extension ModelSentinel {
       var belief = beliefs[node.port] ?? newBelief(of: node.port)
       defer { beliefs[node.port] = belief }
       // `LOADING` is a valid reply to a ping, and `MISCONF` is not.
-      if node.isResponsive, !node.isDiskFull {
+      if node.isResponsive, !node.isDiskFull, !node.isHeld {
         belief.silentSince = nil
         if !node.isLoading { belief.rebootedAt = nil }
       } else if belief.silentSince == nil {

@@ -29,45 +29,14 @@ struct KnownIssue {
     ["NOMASTER", "UNREPLICATED", "LOCKBUSY", "LOADING", "NOREPLICAS"].map(Mark.error)
   }
 
-  private static func rules(_ rules: Finding.Rule...) -> [Mark] { rules.map(Mark.rule) }
-
   static func of(_ event: Scenario.Event, _ mode: Scenario.Mode) -> KnownIssue? {
     switch (event, mode) {
-    case (.crashAndRestart, _), (.restart, _):
-      Self(cause: "Writes wait until a restarted master has resynchronized its replicas")
-    case (.restartWithSlowLoad, _):
-      Self(
-        cause: "Writes wait until a restarted master and then its replicas have loaded the data",
-        marks: [.rule(.longPause), .error("NOMASTER")],
-        intermittent: timeouts + [.error("NOSCRIPT")])
-    case (.crashAndRestartWithOlderData, _):
-      Self(
-        cause: "A restarted master is used although its replicas have newer data",
-        marks: mode == .cluster
-          ? rules(.longPause, .lostWrite, .lostSession, .revivedSession)
-          : rules(.lostWrite, .lostSession, .revivedSession, .lostLock, .lostJob),
-        intermittent: rules(
-          .longPause, .lostSession, .revivedSession, .lostLock, .lostJob, .repeatedJob))
     case (.stopWithSlowSave, _):
       Self(cause: "A master does not hand over before it saves", intermittent: timeouts)
-    case (.rollingReboot, .sentinel):
-      Self(
-        cause: "The third failover in ten minutes is left to Sentinel", marks: [],
-        intermittent: rules(.longPause))
     case (.rollingReboot, .cluster):
       Self(
         cause: "Two masters end up on one host",
         intermittent: timeouts)
-    case (.failoverThenStop, .sentinel):
-      Self(cause: "Replicas are repointed only in Holdfast's own failovers", intermittent: timeouts)
-    case (.fullDisk, .sentinel):
-      Self(
-        cause: "MISCONF does not cause a fast failover",
-        intermittent: [.error("MISCONF")])
-    case (.fullDisk, .cluster):
-      Self(
-        cause: "MISCONF does not cause a failover",
-        intermittent: [.error("MISCONF"), .error("UNREPLICATED")])
     default: nil
     }
   }

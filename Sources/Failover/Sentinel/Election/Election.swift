@@ -201,6 +201,7 @@ struct Election {
   /// - Parameter mayBeReplaced: Whether some host may have requested a fast failover.
   func restartedMaster(_ input: TrackerInput, mayBeReplaced: Bool) -> Decision? {
     guard let restart, let generation, input.promotion == nil, !mayBeReplaced,
+      input.restart?.obstacle == nil,
       let identity = input.verifiedMaster(generation.address, since: .min),
       identity.runID == restart.runID, !input.votes.isReplacing(generation.address),
       !input.isMasterSuperseded

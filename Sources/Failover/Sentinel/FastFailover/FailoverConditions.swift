@@ -5,16 +5,20 @@
 /// They must never allow two masters, or more failovers than crashes. The fast failover guide
 /// explains why they are sufficient.
 struct FailoverConditions {
-  /// What shows that the master is gone.
-  enum Cause {
+  /// What shows that the master cannot take writes.
+  enum Cause: Equatable {
     case refusals
+    /// It has restarted, and may have less data than a replica.
+    case restart
+    /// It rejects writes with `MISCONF`. Its replicas are still connected.
+    case diskError
     /// The sentinels were first asked at this time. The round trip is the longest to a replica.
     case silence(suspectedAt: Int64, roundTripMilliseconds: Int64?)
+
+    var isSilence: Bool { if case .silence = self { true } else { false } }
+    var hasProcessEnded: Bool { self == .refusals || self == .restart }
   }
 
-  /// After this many master changes within ten minutes, the next one is left to Sentinel. A
-  /// flapping service must not cause a storm of failovers.
-  private static let changesMax = 2
   /// How long the other sentinels may be unaware of the requested failover; none may start its own
   /// in that time. They count from their last ping, up to a second before the master was gone.
   private static let headStartMilliseconds: Int64 = 2500
@@ -31,8 +35,7 @@ struct FailoverConditions {
   let cause: Cause
   /// Since when the master has been gone.
   let since: Int64
-  /// How often the master has changed in the last ten minutes.
-  let changeCount: Int
+  let flapping: FlappingLimit
 
   /// Whether a sentinel's report was made after the master was gone, and is still current.
   func isFresh(_ report: SentinelReport, at now: Int64) -> Bool {
@@ -45,22 +48,19 @@ struct FailoverConditions {
   func whyUnsafe(_ input: TrackerInput) -> String? {
     let (votes, now, knownCount) = (input.votes, input.now, input.sentinels.knownIDs.count)
     let fresh = votes.filter { isFresh($0, at: now) }
-    // A sentinel is often lost together with the master, and its poll has not timed out yet.
-    let isRefused = if case .refusals = cause { true } else { false }
     if input.promotion != nil { return "the master's own promotion is not confirmed yet" }
     if input.failover != nil || votes.isAnyFailingOver {
       return "a failover is already in progress"
     }
-    if changeCount >= Self.changesMax {
-      return "the master has changed \(changeCount) times in ten minutes"
-    }
+    if !cause.hasProcessEnded, let reason = flapping.obstacle(at: now) { return reason }
     if fresh.count * 2 <= knownCount {
       return "only \(fresh.count) of \(knownCount) sentinels responded"
     }
     if input.sentinels.reachable.contains(where: { now < $0.tiltedUntil }) {
       return "a sentinel is in TILT mode"
     }
-    if isRefused && fresh.count < votes.count
+    // A sentinel is often lost together with the master, and its poll has not timed out yet.
+    if !cause.isSilence && fresh.count < votes.count
       || fresh.contains(where: { $0.master != generation.address })
     {
       return "not all sentinels report this node as the master"
@@ -70,13 +70,15 @@ struct FailoverConditions {
     let downAfter = fresh.map(\.downAfterMilliseconds).min() ?? 0
     // The master may have been silent for a long time before its process ended.
     let silence = fresh.map { $0.silentMilliseconds + now - $0.receivedAt }.max() ?? 0
-    if fresh.contains(where: \.isMasterDown) || now - since + Self.headStartMilliseconds > downAfter
+    // Sentinel's timer does not run for a restarted master that answers its pings.
+    let goneFor = cause == .restart ? 0 : now - since
+    if fresh.contains(where: \.isMasterDown) || goneFor + Self.headStartMilliseconds > downAfter
       || silence + Self.headStartSincePingMilliseconds > downAfter
     {
       return "down-after-milliseconds (\(downAfter)) is about to expire anyway"
     }
     let quorum = fresh.median(\.quorum) ?? fresh.count
-    if isRefused {
+    if cause == .refusals {
       let disconnected = fresh.count { $0.flags.contains(.disconnected) }
       if disconnected < quorum {
         return "the master is disconnected from only \(disconnected) of the \(quorum) sentinels "
@@ -92,9 +94,9 @@ struct FailoverConditions {
   /// must have as many as the one that Sentinel would have selected later.
   private func whyReplicasAreUnsafe(_ input: TrackerInput) -> String? {
     let (master, selection) = (generation.lastIdentity, ReplicaSelection(input))
-    if let reason = Self.whyInMaintenance(generation.address, master) { return reason }
+    if let reason = whyInMaintenance(generation.address, master) { return reason }
     let silence = since - generation.identifiedAt
-    if silence > Self.identityAgeMillisecondsMax {
+    if cause != .restart, silence > Self.identityAgeMillisecondsMax {
       return
         "the master was already silent for \(silence) ms, so its replicas may be missing writes"
     }
@@ -106,7 +108,10 @@ struct FailoverConditions {
       guard let identity = input.nodes.identity(of: replica, since: since) else {
         return "replica \(replica) is unreachable"
       }
-      if let reason = Self.whyInMaintenance(replica, identity) { return reason }
+      if let reason = whyInMaintenance(replica, identity) { return reason }
+      if cause == .diskError, identity.hasDiskError || !identity.isLinkedToMaster {
+        return "replica \(replica) is disconnected or cannot save to disk either"
+      }
       guard identity.role == "slave", !master.replicationID.isEmpty,
         identity.replicationID == master.replicationID, identity.offset >= master.offset
       else { return "replica \(replica) is missing writes" }
@@ -123,10 +128,11 @@ struct FailoverConditions {
       guard !identity.isMaster else { continue }
       offsets[replica] = identity.replicationID == master.replicationID ? identity.offset : 0
     }
-    // After a crash, the kernel still delivers both streams, so a difference means that a replica
-    // lags. A busy host that is lost often leaves its last write on only one replica.
+    // Only the sentinels' messages advance the offset of a master that rejects writes.
+    if cause == .diskError { offsets = offsets.mapValues { min($0, master.offset) } }
+    // A busy master often leaves its last write on only one replica.
     var expected = selection
-    if case .silence(_, let roundTrip?) = cause, roundTrip <= Self.promptMilliseconds {
+    if areReplicasPrompt(Array(offsets.keys), input) {
       expected = ReplicaSelection(input, refreshedTo: offsets, since: since)
     }
     return expected.laggingChoice(offsets: offsets).map {
@@ -134,8 +140,18 @@ struct FailoverConditions {
     }
   }
 
-  private static func whyInMaintenance(_ address: NodeAddress, _ node: NodeIdentity) -> String? {
-    switch node.maintenance {
+  private func areReplicasPrompt(_ replicas: [NodeAddress], _ input: TrackerInput) -> Bool {
+    if case .silence(_, let roundTrip) = cause {
+      return roundTrip ?? .max <= Self.promptMilliseconds
+    }
+    return replicas.allSatisfy {
+      input.nodes[$0]?.roundTripMilliseconds ?? .max <= Self.promptMilliseconds
+    }
+  }
+
+  private func whyInMaintenance(_ address: NodeAddress, _ node: NodeIdentity) -> String? {
+    guard cause != .restart else { return nil }
+    return switch node.maintenance {
     case .none: nil
     case .marked: "maintenance mode is on (\(MasterTracker.maintenanceKey) is set)"
     case .unreadable(let text): "cannot read \(MasterTracker.maintenanceKey) on \(address): \(text)"

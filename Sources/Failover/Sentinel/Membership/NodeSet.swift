@@ -15,6 +15,8 @@ struct NodeRecord {
   fileprivate(set) var result = Result.unknown
   /// When the probe that produced the result was started.
   fileprivate(set) var checkedAt: Int64 = .min
+  /// How long that probe took.
+  fileprivate(set) var roundTripMilliseconds: Int64 = .max
   /// The process that answered last, and the latest time at which it can have started.
   fileprivate(set) var process: (runID: String, startedBy: Int64, isLoggedForeign: Bool)?
   /// When the first of its consecutive unanswered probes was started.
@@ -112,6 +114,7 @@ struct NodeSet {
     case .unknown, .identified: node.loggedFailures = LoggedFailures()
     }
     (node.result, node.checkedAt) = (result, node.probedAt ?? now)
+    node.roundTripMilliseconds = now - node.checkedAt
     switch result {
     case .failed(.timedOut), .failed(.unreachable):
       node.silentSince = node.silentSince ?? node.checkedAt

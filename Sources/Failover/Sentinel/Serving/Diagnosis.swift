@@ -39,7 +39,7 @@ struct Diagnosis {
     if let successor { return whyNotMaster(successor) ?? "\(successor) is being verified" }
     if isVerified { return "a majority of the sentinels reports a different master" }
     let reason =
-      whyNotMaster(generation.address)
+      input.restart?.obstacle ?? whyNotMaster(generation.address)
       ?? "\(generation.address) was restarted and no sentinel has confirmed it yet"
     return whyNoSentinel.map { "\(reason); \($0)" } ?? reason
   }

@@ -175,12 +175,12 @@ class HostLab(ProcessLab, abc.ABC):
         self.network.heal()
         self.lost_hosts.clear()
 
-    def start_switchover(self) -> Process:
-        """Runs `holdfast switchover` for the first shard, on the first app host."""
+    def start_switchover(self, *options: str) -> Process:
+        """Runs `holdfast switchover` on the first app host, by default for the first shard."""
         tool = str(Path(topology.holdfastd_program()).with_name("holdfast"))
         with self.network.inside(self.app_hosts[0]):
             return self.run("switchover", tool, [tool, "switchover", "--yes", "--socket", self.socket_of("app1"),
-                                                 *self.switchover_options])
+                                                 *(options or self.switchover_options)])
 
     def add_replica(self, settings: dict[str, object]) -> Server:
         """Adds a node on a new host to the first shard, without waiting for its sync."""
