@@ -136,20 +136,15 @@ struct FailoverTests {
     }
   }
 
-  @Test("The master restarts at once, with its data, then empty")
+  @Test("Without fast failover, a restarted master is used again, even if it is empty")
   func restart() async throws {
     let options = TopologyOptions {
       $0.downAfterMilliseconds = 10_000
       $0.appendOnly = true
     }
-    try await withLab(options) { lab, daemon in
+    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let master = lab.initialMaster
       try await daemon.waitUntilServing(master)
-      // As the manual advises, or the restart would cause a fast failover.
-      let maintenance = try await runProgram(
-        Program.find("holdfast"), ["maintenance", "10m", "--socket", daemon.socketPath],
-        in: TestDirectory())
-      try #require(maintenance.status == .exited(0), "\(maintenance)")
       let before = try await daemon.info()["holdfast_generation"]
       let history = try await Load.on(daemon) { load in
         try await master.restart()

@@ -48,7 +48,7 @@ struct MasterIdentityTests {
         try await daemon.waitForLog("available again after")
         #expect(daemon.log.contains("data was lost") == isEmpty)
         let metrics = try await client.command("HOLDFAST.METRICS").text ?? ""
-        #expect(metrics.contains("\nholdfast_failovers_lossy_total \(isEmpty ? 1 : 0)\n"))
+        #expect(metrics.contains("\nholdfast_failovers_lossy_total 1\n"))
       }
     }
   }

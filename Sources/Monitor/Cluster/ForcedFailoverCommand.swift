@@ -17,8 +17,8 @@ struct ForcedFailoverCommand: Sendable {
     case failed(String)
   }
 
-  /// The arguments are the current epoch, the master's id and the replica's offset, which is omitted
-  /// for a coordinated failover. The result is `OK`, or the check that failed.
+  /// The arguments are the current epoch, the master's id and the replica's offset, which is
+  /// omitted for a coordinated failover. The result is `OK`, or the check that failed.
   static let script = """
     local function field(text, name)
       return string.match(text, '\\n' .. name .. ':([^\\r\\n]*)')
