@@ -17,7 +17,9 @@ struct ClusterGuard: GuardedTopology {
   let nodes: Servers
 
   func prepareStart() async throws -> Attempt {
-    guard let survey = try await surveyIfMaster() else { return .done("Starting without slots.") }
+    guard let survey = try await surveyIfMaster() else {
+      return .done("Starting as a replica or a new node.")
+    }
     let timeout = Duration.milliseconds(
       file["cluster-node-timeout"].flatMap { Int32($0) } ?? 15_000)
     let reports = await nodes.reports(of: survey.replicas)
@@ -42,7 +44,9 @@ struct ClusterGuard: GuardedTopology {
     // Simultaneous elections can split the votes, and would choose the same host.
     let lock = try await HostLock(timeout: ContinuousClock.now.duration(to: deadline) / 2)
     defer { lock?.release() }
-    guard let survey = try await surveyIfMaster() else { return .done("The node has no slots.") }
+    guard let survey = try await surveyIfMaster() else {
+      return .done("The node is not a master with slots.")
+    }
     guard let address = survey.ownAddress else { throw GuardError("the node's address is unknown") }
     let own = await nodes.reports(of: [address])
     if own.failures[address] == .refused { return .done("The node is not running.") }

@@ -41,6 +41,14 @@ extension Switchover {
       .array(reports),
       or: isDone ? "The masters are spread as evenly as their replicas allow.\n" : "")
     if !isDone { throw ExitCode.failure }
+    let absent = status.list("shards").flatMap { $0.list("replicas") }.filter {
+      !$0.isNull("failure")
+    }
+    guard absent.isEmpty else {
+      let names = absent.map { $0.text("address") }.joined(separator: ", ")
+      throw Failure(
+        "Unreachable replicas were left out: \(names). Run the command again when they are back.")
+    }
   }
 
   /// Throws if a node is not ready, because a plan without it could leave its host unused.
@@ -103,7 +111,7 @@ extension Switchover {
       if let slot { problem = "No shard owns slot \(slot)." }
       let table = ShardScreen(status, Drawing())?.table ?? ""
       let list = table.split(separator: "\n").joined(separator: "\n")
-      throw Failure("\(problem) Name a shard with --master or --slot.\n\(list)")
+      throw Failure("\(problem) Name a shard with --master or --slot, or use --spread.\n\(list)")
     }
     return try Self.servingMaster(of: shard)
   }

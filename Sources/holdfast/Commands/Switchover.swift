@@ -19,7 +19,8 @@ struct Switchover: ParsableCommand {
       plain CLUSTER FAILOVER, which loses no writes, even with --force. After a host has \
       restarted, use --spread instead, so that no host keeps most of the masters.
 
-      Exits with 1 if the master did not change or writes may be lost.
+      Exits with 1 if the master did not change or writes may be lost. With --spread, it also \
+      does so if a replica is unreachable.
       """, aliases: ["failover"])
 
   @Flag(help: "Switch even if a replica is lagging, which can lose writes.") var force = false
