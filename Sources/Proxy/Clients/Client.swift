@@ -57,8 +57,10 @@ public final class Client {
     case connection
     /// An app that disconnected in the middle of a session command, which is being completed.
     case departed
-    /// The daemon, for locks, revocations and cleanup.
+    /// The daemon, for locks.
     case daemon
+    /// The daemon, for revocations and cleanup. These commands are independent of each other.
+    case background
     /// The daemon, for session statistics. No client waits for these commands, their order does not
     /// matter, and no metric counts them.
     case statistics
@@ -68,7 +70,7 @@ public final class Client {
     case callLane
 
     /// Whether a command may not be retried after a later one for the same key was executed.
-    var keepsOrder: Bool { self != .statistics && self != .callLane }
+    var keepsOrder: Bool { self != .statistics && self != .background && self != .callLane }
   }
 
   private enum Lifecycle {

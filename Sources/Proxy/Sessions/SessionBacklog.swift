@@ -32,7 +32,13 @@ struct SessionBacklog {
     /// Uses the same link as the commands that create the sessions.
     case activations(linkChoice: Int)
 
-    var origin: Client.Origin { if case .activations = self { .statistics } else { .daemon } }
+    var origin: Client.Origin {
+      switch self {
+      case .locks: .daemon
+      case .ends: .background
+      case .activations: .statistics
+      }
+    }
   }
 
   init(_ configuration: ProxyConfiguration) {
