@@ -208,7 +208,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
     let context = SessionContext(context.configuration)
     if let epoch = revocation.epoch, epoch.user.isEmpty, !epoch.current.isEmpty {
       return SessionOperation(
-        .of(.logoutAll), EverybodyLogout(context, retrying: epoch, after: earlier))
+        .of(.logoutAll),
+        EverybodyLogout(
+          context, retrying: epoch, wasComplete: revocation.wasComplete, after: earlier))
     }
     return SessionOperation(.of(.logoutAll), RevocationRetry(revocation, context, after: earlier))
   }

@@ -50,6 +50,20 @@ struct RevocationTests {
     }
   }
 
+  @Test("LOGOUTALL * is repeated only if Redis has lost it", arguments: [true, false])
+  func globalLogoutSurvivesDataLoss(isLost: Bool) async throws {
+    try await withFixed { lab, daemon in
+      let rig = try await RevocationRig(lab, daemon)
+      if !isLost { #expect(try await rig.revoke("SESSION.LOGOUTALL *") == "confirmed") }
+      let session = try await rig.create("USER ann")
+      try await rig.redis.command("SAVE")
+      if isLost { #expect(try await rig.revoke("SESSION.LOGOUTALL *") == "confirmed") }
+      try await lab.initialMaster.restart()
+      try await daemon.waitForLog("Redis restarted")
+      #expect(try await rig.isLive(session.id) == !isLost)
+    }
+  }
+
   @Test("Revocations are admitted when the in-flight limit is reached")
   func revocationsAreNotOverloaded() async throws {
     let limits = setting("limits.inFlightTotal=4", "limits.inFlightPerClient=4")

@@ -30,6 +30,7 @@ struct EverybodyLogout: ScanningProcedure {
   private var isReplicated = false
   /// The epoch change to repeat, if this is the retry of a pending logout.
   private var retried: PendingRevocation.Epoch?
+  private var wasComplete = false
   private var earlierEpochs: Set<[UInt8]> = []
   /// A retry is scanning, so an error from Redis counts toward ``failedScansMax``.
   private var countsFailure = false
@@ -38,6 +39,12 @@ struct EverybodyLogout: ScanningProcedure {
 
   /// Also covers a command that ends early, such as at shutdown: the retry finishes its scan.
   var pendingRevocations: [PendingRevocation] { isReplicated ? [] : revocation.map { [$0] } ?? [] }
+
+  var logouts: [PendingRevocation] {
+    guard var logout = revocation else { return [] }
+    logout.wasComplete = true
+    return [logout]
+  }
 
   /// Written after the scan. A master that has this key has all of the scan's deletions.
   ///
@@ -65,10 +72,12 @@ struct EverybodyLogout: ScanningProcedure {
   }
 
   init(
-    _ context: SessionContext, retrying epoch: PendingRevocation.Epoch, after earlier: Set<[UInt8]>
+    _ context: SessionContext, retrying epoch: PendingRevocation.Epoch, wasComplete: Bool,
+    after earlier: Set<[UInt8]>
   ) {
     self.init(context, nonce: epoch.current)
     retried = epoch
+    self.wasComplete = wasComplete
     earlierEpochs = earlier
   }
 
@@ -119,6 +128,13 @@ struct EverybodyLogout: ScanningProcedure {
     let call = RedisCall(
       UserScript.logoutAgain, [keys.globalEpoch],
       [epoch.former, epoch.current, bytes(SessionKeys.lifetimeMillisecondsMax)])
+    if wasComplete {
+      return send([.command("GET", movable: [keys.globalEpoch]), call]) { work, replies in
+        guard replies[0].bulk ?? [] == epoch.former else { return work.answer(hasEvicted: false) }
+        work.wasComplete = false
+        return work.retryScan()
+      }
+    }
     return findCompletionMarker { work, marker in
       work.send([.command("EXISTS", [marker]).optional, call]) { work, replies in
         replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.retryScan()
