@@ -10,9 +10,10 @@ import RESP
 /// its clients in order. Replicas cannot finish their handshake meanwhile, and Sentinel sees a hung
 /// master. The pause ends with the connection, or within about two seconds if this host is lost.
 struct MasterHolds {
-  private static let batch =
-    [["CLIENT", "KILL", "TYPE", "replica"]] + repeatElement(["CLIENT", "PAUSE", "200"], count: 5)
-  private static let query = NodeIdentity.handshake + NodeIdentity.commands(withMaintenance: false)
+  private static let disconnect = ["CLIENT", "KILL", "TYPE", "replica"]
+  /// Shorter than the one second that a `repl-diskless-sync-delay` of 2 guarantees.
+  private static let gracePeriod = Duration.milliseconds(700)
+  private static let batch = [disconnect] + repeatElement(["CLIENT", "PAUSE", "200"], count: 5)
   private static let retryInterval = Duration.milliseconds(50)
 
   private let configuration: MonitorConfiguration
@@ -43,24 +44,36 @@ struct MasterHolds {
   {
     let connection = try await dialer.open()
     defer { connection.close() }
-    let replies = try await connection.ask(query, timeoutMilliseconds: timeout)
-    guard hold.applies(to: try NodeIdentity(replies: replies)) else { return }
+    let query = NodeIdentity.handshake + NodeIdentity.commands(withMaintenance: false)
+    let replies = try await connection.ask(
+      query + [["INFO", "persistence"]], timeoutMilliseconds: timeout)
+    // A loading node rejects replicas anyway, and would not end a pause until it has loaded.
+    guard replies.last?.infoField("loading") != "1",
+      hold.applies(to: try NodeIdentity(replies: replies.dropLast()))
+    else { return }
+    let settings = try await connection.ask(
+      [disconnect, ["CONFIG", "GET", "repl-diskless-sync*"]], timeoutMilliseconds: timeout)
+    // A pause hides the restart from other hosts and fails health checks, so it waits if it can.
+    if delaysResync(settings.last?.dictionary ?? [:]) { try await Task.sleep(for: gracePeriod) }
     try await withThrowingTaskGroup(of: Void.self) { senders in
       // One batch is always queued behind the one that is running.
-      for _ in 0..<2 { senders.addTask { try await keepPausing(hold, connection) } }
+      for _ in 0..<2 { senders.addTask { try await keepPausing(connection) } }
       try await senders.next()
       senders.cancelAll()
     }
   }
 
-  /// Returns if the pause is denied, or the node turns out to have loaded all of its data.
-  private static func keepPausing(_ hold: MasterHold, _ connection: RESPConnection) async throws {
+  private static func delaysResync(_ settings: [String: RESPValue]) -> Bool {
+    settings["repl-diskless-sync"]?.text == "yes"
+      && settings["repl-diskless-sync-delay"]?.clampedInteger ?? 0 >= 2
+      && settings["repl-diskless-sync-max-replicas"]?.clampedInteger ?? 0 == 0
+  }
+
+  /// Returns if the pause is denied.
+  private static func keepPausing(_ connection: RESPConnection) async throws {
     while !Task.isCancelled {
-      let replies = try await connection.ask(
-        batch + query, timeoutMilliseconds: MasterHold.millisecondsMax)
-      guard replies.dropFirst().first == .simple("OK"),
-        hold.applies(to: try NodeIdentity(replies: replies.suffix(query.count)))
-      else { return }
+      let replies = try await connection.ask(batch, timeoutMilliseconds: MasterHold.millisecondsMax)
+      guard replies.last == .simple("OK") else { return }
     }
   }
 }

@@ -99,7 +99,9 @@ final class SimulatedServers {
     for redis in instances {
       let node = redis.node
       let hold = holds.first { $0.address.port == node.port }
-      let begins = !node.isHeld && node.isAlive && hold?.applies(to: identity(of: node)) == true
+      let begins =
+        !node.isHeld && node.isAlive && !node.isLoading
+        && hold?.applies(to: identity(of: node)) == true
       node.isHeld = begins || node.isHeld && hold != nil
       for state in states where begins && state.source === redis { disconnect(state) }
     }
