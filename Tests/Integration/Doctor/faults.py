@@ -87,6 +87,12 @@ def recommended(deployment):
         "durability.mode": "replicated", "durability.replicas": "in-sync"}
 
 
+def guarded(deployment):
+    """Has the mark that the guard writes before a start."""
+    recommended(deployment)
+    everywhere(deployment.nodes, "proc-title-template", f"holdfast-guard@{int(time.time())}")
+
+
 def without_feature_permissions(deployment):
     recommended(deployment)
     for server in deployment.nodes + deployment.sentinels:
@@ -223,7 +229,7 @@ def own_errors_in_top(deployment, _doctor):
 
 
 FAULTS = (
-    Fault("a good deployment", (), "No problems found.\nexpected pause: about", recommended),
+    Fault("a good deployment", (), "No problems found.\nexpected pause: about", guarded),
     Fault("users without the features' permissions", ("fast-failover-denied", "repoint-denied", "host-loss-denied"),
           "ACL SETUSER holdfast +sentinel|failover", without_feature_permissions),
     Fault("the examples without repointing", (), "[repoint-off]"),
