@@ -39,7 +39,10 @@ extension Upstream {
   func writeLinkReceived(_ byteCount: Int, on link: Link) {
     held.received(byteCount, on: link.id)
     guard link.queue.unsentBytes > 0, held.barrier.link != link.id else { return }
-    let isPaused = !view.isServing || held.conditions.sendVerdict(.write, .async) != .send
+    // A demoted master fails the round and closes the link, possibly before the view shows that.
+    let isPaused =
+      held.barrier.isVoid || !view.isServing
+      || held.conditions.sendVerdict(.write, .async) != .send
     guard isPaused, link.queue.sentOffset == link.queue.firstOffset else {
       return context.outbox.queue(link)
     }

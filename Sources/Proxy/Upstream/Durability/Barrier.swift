@@ -51,7 +51,7 @@ struct Barrier {
   /// When a round last found that every connected replica had acknowledged it.
   private var completeMilliseconds: Int64?
   /// A command failed. Without the `PUBLISH`, `WAIT` would succeed without checking anything.
-  private var isVoid = false
+  private(set) var isVoid = false
   /// The commands whose replies are due, and what the earlier replies reported.
   private var steps: ArraySlice<Step> = []
   private var offset: UInt64?
