@@ -73,6 +73,18 @@ import Testing
     #expect(driver.tracker.hold == nil && driver.isServing)
   }
 
+  @Test(arguments: [FastFailoverMode.refused, .never], [0, 3000] as [Int64])
+  func aFailedPromotionIsNotRolledBackToOlderData(mode: FastFailoverMode, downtime: Int64) {
+    var driver = Driver.crashed { $0.fastFailover = mode }
+    driver.promoteB()
+    driver.lose(1)
+    driver.pass(downtime, tick: 100, each: RollbackTests.survivors)
+    driver.nodes[Driver.a] = .master("run-a2")
+    driver.pass(20_000, tick: 100, each: RollbackTests.survivors)
+    #expect(driver.view.address == (mode == .never ? Driver.a : Driver.b))
+    #expect(driver.tracker.hold?.address == (mode == .never ? nil : Driver.a))
+  }
+
   @Test func theHoldIsBounded() {
     var driver = Self.restart()
     driver.pass(MasterHold.millisecondsMax, tick: 1000, each: Self.poll)

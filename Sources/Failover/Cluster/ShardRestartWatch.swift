@@ -22,12 +22,9 @@ struct ShardRestartWatch {
         node != nil || isLoading ? MasterRestart(at: address, former: former, now: now) : nil
     }
     guard var restart else { return }
-    let wasStale = restart.isStale
     restart.current = node ?? restart.current
-    restart.update(Self.replicas(followers, probes, since: restart.seenAt), now: now)
-    if restart.isStale, !wasStale, let reason = restart.obstacle {
-      notes.append(.common(.staleMasterRefused(address, reason: reason)))
-    }
+    let replicas = Self.replicas(followers, probes, since: restart.seenAt)
+    if let note = restart.update(replicas, now: now) { notes.append(.common(note)) }
     self.restart = restart
     if restart.verdict == .usable, node != nil { accept(node, of: master) }
   }

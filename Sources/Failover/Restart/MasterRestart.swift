@@ -50,7 +50,12 @@ struct MasterRestart {
 
   func isOverdue(at now: Int64) -> Bool { now - seenAt >= MasterHold.millisecondsMax }
 
-  mutating func update(_ replicas: [Replica], now: Int64) { verdict = judge(replicas, now) }
+  /// Returns a log event if the master has just turned out to be stale.
+  mutating func update(_ replicas: [Replica], now: Int64) -> TrackerNote? {
+    let wasStale = isStale
+    verdict = judge(replicas, now)
+    return isStale && !wasStale ? obstacle.map { .staleMasterRefused(address, reason: $0) } : nil
+  }
 
   private func judge(_ replicas: [Replica], _ now: Int64) -> Verdict {
     if isOverdue(at: now) || former.replicationID.isEmpty { return .usable }

@@ -153,8 +153,12 @@ public struct MasterTracker: Tracker, MonitorTracker {
   /// Returns the first of the ways to a new master that applies.
   private mutating func decide(_ input: TrackerInput) -> Decision? {
     election.reportedMaster(input) ?? earlyCutOver.promotedReplica(input)
-      ?? earlyCutOver.rollBack(input) ?? earlyCutOver.oldMasterForReads(input)
+      ?? rollBack(input) ?? earlyCutOver.oldMasterForReads(input)
       ?? election.restartedMaster(input, mayBeReplaced: fastFailover.mayBeUnderway(input))
+  }
+
+  private mutating func rollBack(_ input: TrackerInput) -> Decision? {
+    restartWatch.forbidsRollback(of: input.generation) ? nil : earlyCutOver.rollBack(input)
   }
 
   private mutating func adopt(_ decision: Decision) {

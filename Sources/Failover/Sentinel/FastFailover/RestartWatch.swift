@@ -3,6 +3,8 @@
 /// Follows a ``MasterRestart`` until a majority of the sentinels confirms the next master.
 struct RestartWatch {
   private var watched: (restart: MasterRestart, generation: UInt64)?
+  /// The last master that a majority confirmed.
+  private var confirmed: Generation?
 
   var hold: MasterHold? { watched?.restart.hold }
 
@@ -10,10 +12,19 @@ struct RestartWatch {
     watched?.generation == generation?.number ? watched?.restart : nil
   }
 
+  /// Whether the old master may have less data than the node that was promoted in its place.
+  func forbidsRollback(of generation: Generation?) -> Bool {
+    watched?.restart.obstacle != nil && watched?.restart.address == generation?.previous
+  }
+
   mutating func update(_ input: TrackerInput, _ effects: inout Effects) {
-    guard input.configuration.fastFailover != .never, let generation = input.generation else {
+    guard input.configuration.fastFailover != .never, let current = input.generation else {
       return
     }
+    if input.promotion == nil { confirmed = current }
+    // If a promotion is stuck, the old master may be used again.
+    let mayRollBack = input.promotionFence != nil && confirmed?.address == current.previous
+    let generation = mayRollBack ? confirmed ?? current : current
     if let watched, watched.generation != generation.number,
       input.promotion == nil || watched.restart.isOverdue(at: input.now)
     {
@@ -33,15 +44,10 @@ struct RestartWatch {
       restart?.current = node
     }
     guard var restart else { return }
-    let wasStale = restart.isStale
-    let replicas = ReplicaSelection(input).eligible.filter {
-      $0 != generation.address && !input.nodes.isRefusing($0)
-    }
-    restart.update(
-      replicas.map { ($0, input.nodes.identity(of: $0, since: restart.seenAt)) }, now: input.now)
-    if restart.isStale, !wasStale, let reason = restart.obstacle {
-      effects.log(.staleMasterRefused(generation.address, reason: reason))
-    }
+    let replicas = ([current.address] + ReplicaSelection(input).eligible)
+      .filter { $0 != generation.address && !input.nodes.isRefusing($0) }
+      .map { ($0, input.nodes.identity(of: $0, since: restart.seenAt)) }
+    if let note = restart.update(replicas, now: input.now) { effects.log(note) }
     watched = (restart, generation.number)
   }
 }
