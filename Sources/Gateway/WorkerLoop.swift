@@ -63,7 +63,9 @@ final class WorkerLoop: ReactorWork {
     worker = Worker(configuration: configuration.proxy)
     let statistics = shared.statistics
     worker.host.acknowledgesRevocations = true
-    worker.host.rememberLogout = { [revocations = shared.revocations] in revocations.remember($0) }
+    worker.host.rememberLogout = { [recent = shared.revocations.recent] in
+      recent.add($0, isExplicit: $1)
+    }
     worker.host.processFacts = { .now }
     worker.host.nextClientNumber = { statistics.nextClient() }
     worker.host.statistics = { statistics.sum($0, of: index) }

@@ -47,7 +47,7 @@ public struct PendingRevocation: Sendable, Hashable {
   /// The named user into whom the sessions of ``epoch``'s unnamed user can be adopted, or empty.
   package var adoptingUser: [UInt8] = []
   /// Whether this logout of all users had finished, so that only a lost epoch needs another scan.
-  var wasComplete = false
+  package var wasComplete = false
   /// The delay before the revocation takes effect: the grace period of a regenerated session's old
   /// id.
   public var delayMilliseconds: Int64

@@ -50,6 +50,35 @@ struct RevocationTests {
     }
   }
 
+  @Test(
+    "Regenerations, evictions and deletions of attached keys are repeated without other damage",
+    arguments: [true, false])
+  func implicitLogoutsSurviveDataLoss(isLost: Bool) async throws {
+    try await withFixed { lab, daemon in
+      let rig = try await RevocationRig(lab, daemon)
+      let (regenerated, evicted) = (try await rig.create(), try await rig.create("USER ann"))
+      try await rig.attach("php:1", to: "bob")
+      try await rig.direct("SAVE")
+      let successor = try await rig.ask("SESSION.REGENERATE \(regenerated.id) GRACE 0")
+      let login = try await rig.create("USER ann LIMIT 1 EVICT")
+      #expect(try await rig.revoke("SESSION.LOGOUTALL bob") == "confirmed")
+      try await rig.direct("SET php:1 guest")
+      if !isLost { try await rig.direct("SAVE") }
+      await lab.initialMaster.kill()
+      try await lab.initialMaster.restart()
+      try await daemon.waitForLog("Redis restarted")
+      for session in [regenerated, evicted] { #expect(try await !rig.isLive(session.id)) }
+      let restarted = try await RevocationRig(lab, daemon)
+      try await eventually("the repeated logouts") {
+        try await restarted.direct("INFO commandstats").text?.contains("cmdstat_evalsha:") == true
+      }
+      try await eventually("the attached key") { try await restarted.exists("php:1") == !isLost }
+      for id in [try #require(successor.elements?.first?.text), login.id] {
+        #expect(try await rig.isLive(id) == !isLost)
+      }
+    }
+  }
+
   @Test("LOGOUTALL * is repeated only if Redis has lost it", arguments: [true, false])
   func globalLogoutSurvivesDataLoss(isLost: Bool) async throws {
     try await withFixed { lab, daemon in

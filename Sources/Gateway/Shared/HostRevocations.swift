@@ -2,7 +2,6 @@
 import Dispatch
 import NIOConcurrencyHelpers
 import NIOCore
-import Platform
 import Proxy
 import Sessions
 
@@ -15,7 +14,6 @@ import Sessions
 final class HostRevocations: Sendable {
   private struct State {
     var revocations = RevocationList()
-    var recent = RecentLogouts()
     var workers: [NIOLoopBound<WorkerLoop>] = []
     /// Whether there are changes that have not been written to the file.
     var isDirty = false
@@ -35,6 +33,7 @@ final class HostRevocations: Sendable {
   private static let revocationsPerRestMillisecond = 4
   private static let restMilliseconds = 10...5_000
 
+  let recent: RecentLogouts
   private let state = NIOLockedValueBox(State())
   /// Keeps disk I/O, which may be slow, off the worker threads.
   private let queue = DispatchQueue(label: "revocations")
@@ -48,6 +47,7 @@ final class HostRevocations: Sendable {
     _ directory: StateDirectory?, countMax: Int, note: @escaping @Sendable (GatewayNote) -> Void
   ) {
     self.directory = directory
+    recent = RecentLogouts(directory, queue: queue)
     file = directory.map { RevocationFile(path: "\($0.path)/denials") }
     self.countMax = countMax
     self.note = note
@@ -59,18 +59,13 @@ final class HostRevocations: Sendable {
   /// - Parameter hasPlainIDs: Whether to assume that the old process stored ids unhashed.
   func setWorkers(_ workers: [NIOLoopBound<WorkerLoop>], hasPlainIDs: Bool) {
     let left = load(hasPlainIDs: hasPlainIDs)
+    recent.load(hasPlainIDs: hasPlainIDs)
     state.withLockedValue { $0.workers = workers }
     enforce(left)
   }
 
-  func remember(_ logout: PendingRevocation) {
-    state.withLockedValue { $0.recent.add(logout, at: HostClock.uptimeMilliseconds) }
-  }
-
   /// Makes the recent logouts pending again, because a new master may lack even confirmed writes.
-  func repeatRecent() {
-    enforce(state.withLockedValue { $0.recent.all(at: HostClock.uptimeMilliseconds) })
-  }
+  func repeatRecent() { enforce(recent.all) }
 
   private func enforce(_ revocations: [PendingRevocation]) {
     for (index, worker) in state.withLockedValue({ $0.workers }).enumerated() {
@@ -127,6 +122,7 @@ final class HostRevocations: Sendable {
     await withCheckedContinuation { done in
       queue.async {
         if self.state.withLockedValue({ $0.isDirty }) { _ = self.write() }
+        self.recent.save()
         done.resume()
       }
     }

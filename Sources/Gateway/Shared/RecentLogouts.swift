@@ -1,31 +1,113 @@
 // SPDX-License-Identifier: Apache-2.0
+import Dispatch
+import NIOConcurrencyHelpers
+import Platform
 import Sessions
 
-/// This host's last logouts, to repeat if Redis loses writes that replicas had confirmed.
-struct RecentLogouts {
+/// The sessions that this host ended last, to end them again if Redis loses confirmed writes.
+///
+/// Each line of the file `logouts` has a Unix time in milliseconds, `1` for an explicit logout or
+/// else `0`, and a line of a ``RevocationFile``.
+final class RecentLogouts: Sendable {
+  private struct Entry {
+    var logout: PendingRevocation
+    let time: Int64
+    let isExplicit: Bool
+  }
+
+  private struct State {
+    /// By ``Entry/isExplicit``, so that regenerations and evictions displace no logout.
+    var lists: [Bool: ArraySlice<Entry>] = [:]
+    var isDirty = false
+
+    var entries: [Entry] { Array(lists[true, default: []] + lists[false, default: []]) }
+
+    mutating func append(_ entry: Entry) {
+      if lists[entry.isExplicit]?.count == countMax { lists[entry.isExplicit]?.removeFirst() }
+      lists[entry.isExplicit, default: []].append(entry)
+    }
+  }
+
   /// Leaves most of the limit on pending revocations to those that were never confirmed.
   private static let countMax = 2000
   /// Much shorter than the life of a logout marker, which makes a needless repeat harmless.
   private static let ageMillisecondsMax: Int64 = 86_400_000
-  /// A user's epoch revokes the other sessions.
-  private static let membersMax = 4
+  private static let membersMax = 32
+  private static let saveSeconds = 10
+  private static let fileBytesMax = 32 << 20
+  private static let header = Array("holdfast-logouts 1\n".utf8)
 
-  private var entries: ArraySlice<(logout: PendingRevocation, time: Int64)> = []
+  private let state = NIOLockedValueBox(State())
+  private let file: StateFile?
+  private let queue: DispatchQueue
 
-  mutating func add(_ revocation: PendingRevocation, at now: Int64) {
+  /// - Parameter queue: A serial queue for disk I/O.
+  init(_ directory: StateDirectory?, queue: DispatchQueue) {
+    file = directory.map { StateFile(path: "\($0.path)/logouts") }
+    self.queue = queue
+  }
+
+  private static var now: Int64 { HostClock.wallMicroseconds / 1000 }
+
+  /// - Parameter isExplicit: False for a side effect of a login or a regeneration.
+  func add(_ revocation: PendingRevocation, isExplicit: Bool) {
     var logout = revocation
-    // A framework may have stored a new session under the name of a deleted attached key.
     logout.members = Array(
-      logout.members.lazy.filter(IndexMember.isSession).prefix(Self.membersMax))
+      revocation.members.lazy.filter(IndexMember.isSession).prefix(Self.membersMax))
+    // A framework may reuse the name of an attached key. A handle matches only in the user's index.
+    logout.handlesAlone = revocation.members.lazy.filter { !IndexMember.isSession($0) }
+      .prefix(Self.membersMax).map { IndexMember.handle(of: $0) }
     // A late retry could not tell adopted copies from the named user's later logins.
     logout.adoptingUser = []
     guard logout.isRetryable else { return }
-    if entries.count == Self.countMax { entries.removeFirst() }
-    entries.append((logout, now))
+    let wasDirty = state.withLockedValue { state in
+      defer { state.isDirty = true }
+      state.append(Entry(logout: logout, time: Self.now, isExplicit: isExplicit))
+      return state.isDirty
+    }
+    guard !wasDirty, file != nil else { return }
+    queue.asyncAfter(deadline: .now() + .seconds(Self.saveSeconds)) { [weak self] in self?.save() }
   }
 
-  /// Oldest first.
-  func all(at now: Int64) -> [PendingRevocation] {
-    entries.filter { now - $0.time <= Self.ageMillisecondsMax }.map(\.logout)
+  /// Each user's logouts are in their original order.
+  var all: [PendingRevocation] {
+    let now = Self.now
+    return state.withLockedValue(\.entries).compactMap { entry in
+      var logout = entry.logout
+      let age = max(0, now - entry.time)
+      logout.delayMilliseconds = max(0, logout.delayMilliseconds - age)
+      logout.wasComplete = logout.epoch?.user.isEmpty == true
+      return age <= Self.ageMillisecondsMax ? logout : nil
+    }
+  }
+
+  func load(hasPlainIDs: Bool) {
+    guard let bytes = file?.read(bytesMax: Self.fileBytesMax), bytes.starts(with: Self.header)
+    else { return }
+    for line in bytes.split(separator: UInt8(ascii: "\n")).dropFirst() {
+      let fields = line.split(separator: UInt8(ascii: " "), maxSplits: 2)
+      guard fields.count == 3, let time = Int64(String(decoding: fields[0], as: UTF8.self)),
+        time >= 0, var logout = RevocationFile.parse(fields[2])
+      else { continue }
+      logout.hasPlainIDs = hasPlainIDs
+      let entry = Entry(logout: logout, time: time, isExplicit: fields[1].elementsEqual("1".utf8))
+      state.withLockedValue { $0.append(entry) }
+    }
+  }
+
+  /// Writes any changes. Must be called on the queue.
+  func save() {
+    let entries: [Entry]? = state.withLockedValue { state in
+      defer { state.isDirty = false }
+      return state.isDirty ? state.entries : nil
+    }
+    guard let entries, let file else { return }
+    var bytes = Self.header
+    for entry in entries {
+      bytes += "\(entry.time) \(entry.isExplicit ? 1 : 0) ".utf8
+      bytes += RevocationFile.line(entry.logout.withoutIDs).line
+    }
+    // ``HostRevocations`` reports an unusable directory, and the next logout tries again.
+    try? file.replace(with: [bytes])
   }
 }

@@ -280,7 +280,9 @@ final class SessionRunner: WorkerComponent {
       ensureReplicated(revocation, isApplied: isApplied)
       context.outbox.append(.deny(revocation))
     }
-    for logout in operation.logouts { context.host.rememberLogout(logout) }
+    for logout in operation.logouts {
+      context.host.rememberLogout(logout, operation.command.isRevocation)
+    }
     if let remainder = operation.remainder { backlog.queueCleanup(remainder) }
   }
 

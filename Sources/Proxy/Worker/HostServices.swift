@@ -46,7 +46,7 @@ public struct HostServices {
   /// pending revocation waits for that call.
   package var acknowledgesRevocations = false
   /// Receives each logout, so that the host can repeat it if Redis loses data.
-  package var rememberLogout: (PendingRevocation) -> Void = { _ in }
+  package var rememberLogout: (PendingRevocation, _ isExplicit: Bool) -> Void = { _, _ in }
 
   /// The services of a host with one worker.
   public init() {

@@ -38,13 +38,9 @@ struct EverybodyLogout: ScanningProcedure {
   private var placement: SlotPlacement?
 
   /// Also covers a command that ends early, such as at shutdown: the retry finishes its scan.
-  var pendingRevocations: [PendingRevocation] { isReplicated ? [] : revocation.map { [$0] } ?? [] }
+  var pendingRevocations: [PendingRevocation] { isReplicated ? [] : logouts }
 
-  var logouts: [PendingRevocation] {
-    guard var logout = revocation else { return [] }
-    logout.wasComplete = true
-    return [logout]
-  }
+  var logouts: [PendingRevocation] { revocation.map { [$0] } ?? [] }
 
   /// Written after the scan. A master that has this key has all of the scan's deletions.
   ///
@@ -92,7 +88,7 @@ struct EverybodyLogout: ScanningProcedure {
     if let retried {
       return restoreMarker(of: retried) { work in
         work.requireEpoch(notIn: work.earlierEpochs, at: work.keys.globalEpoch) {
-          $0.retry(retried)
+          $0.wasComplete ? $0.retryIfLost(retried) : $0.retry(retried)
         }
       }
     }
@@ -124,17 +120,25 @@ struct EverybodyLogout: ScanningProcedure {
     }
   }
 
+  /// Records a loss before the epoch is restored, so that an interrupted scan is retried.
+  private mutating func retryIfLost(_ epoch: PendingRevocation.Epoch) -> SessionStep {
+    let marker = keys.once(nonce + bytes(":lost"), beside: keys.globalEpoch)
+    let marking = RedisCall(KeyScript.mark, [marker], [[], Self.onceMilliseconds], .background)
+    let reads: [RedisCall] = [
+      .command("GET", movable: [keys.globalEpoch]), .command("EXISTS", [marker]),
+    ]
+    return send(reads) { work, replies in
+      guard replies[0].bulk ?? [] == epoch.former || replies[1] == .integer(1) else {
+        return work.answer(hasEvicted: false)
+      }
+      return work.send([marking.optional]) { work, _ in work.retry(epoch) }
+    }
+  }
+
   private mutating func retry(_ epoch: PendingRevocation.Epoch) -> SessionStep {
     let call = RedisCall(
       UserScript.logoutAgain, [keys.globalEpoch],
       [epoch.former, epoch.current, bytes(SessionKeys.lifetimeMillisecondsMax)])
-    if wasComplete {
-      return send([.command("GET", movable: [keys.globalEpoch]), call]) { work, replies in
-        guard replies[0].bulk ?? [] == epoch.former else { return work.answer(hasEvicted: false) }
-        work.wasComplete = false
-        return work.retryScan()
-      }
-    }
     return findCompletionMarker { work, marker in
       work.send([.command("EXISTS", [marker]).optional, call]) { work, replies in
         replies[0] == .integer(1) ? work.answer(hasEvicted: false) : work.retryScan()

@@ -367,14 +367,20 @@ struct SessionRegenerate: Procedure {
 
   private mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
 
+  var logouts: [PendingRevocation] { retirement + flow.revoked.revocations(context) }
+
+  /// The revocation of the old id, if this command has retired it.
+  private var retirement: [PendingRevocation] {
+    guard hasWon else { return [] }
+    return [
+      PendingRevocation(
+        members: [followed.member], delayMilliseconds: copy?.graceMilliseconds ?? 0,
+        hasPlainIDs: context.storesPlainIDs)
+    ]
+  }
+
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
-    if !isConfirmed, hasWon {
-      pendingRevocations = [
-        PendingRevocation(
-          members: [followed.member], delayMilliseconds: copy?.graceMilliseconds ?? 0,
-          hasPlainIDs: context.storesPlainIDs)
-      ]
-    }
+    if !isConfirmed { pendingRevocations = retirement }
     return .reply(
       .fields([
         .init("id", .bulk(new.id.text)), .init("won", .integer(hasWon ? 1 : 0)),

@@ -59,6 +59,7 @@ extension Procedure {
 
   var context: SessionContext { flow.context }
   var keys: SessionKeys { flow.context.keys }
+  var logouts: [PendingRevocation] { flow.revoked.revocations(context) }
 
   /// Pipelines calls. An optional call that fails gets a null reply.
   mutating func send(_ calls: [RedisCall], then next: @escaping Then<[RESPValue]>) -> SessionStep {
@@ -197,8 +198,17 @@ extension Procedure {
 struct RevokedMembers: Sendable {
   private(set) var all: [[UInt8]] = []
   private var known: Set<[UInt8]> = []
+  private var user: [UInt8] = []
 
-  mutating func add(_ member: [UInt8]) {
+  func revocations(_ context: @autoclosure () -> SessionContext) -> [PendingRevocation] {
+    guard !all.isEmpty else { return [] }
+    var revocation = PendingRevocation(members: all, hasPlainIDs: context().storesPlainIDs)
+    revocation.user = user
+    return [revocation]
+  }
+
+  mutating func add(_ member: [UInt8], of user: [UInt8]) {
+    self.user = user
     if known.insert(member).inserted { all.append(member) }
   }
 

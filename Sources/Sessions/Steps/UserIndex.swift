@@ -203,13 +203,15 @@ extension Procedure {
     let first = attached.map { peeking($0, of: revocation.user, false) } + context.marking(attached)
     return send(first) { work, replies in
       for (entry, reply) in zip(attached, replies) where EntryStatus(entry, reply).isLive {
-        work.flow.revoked.add(entry.member)
+        work.flow.revoked.add(entry.member, of: revocation.user)
       }
       return work.send(ends) { work, replies in
         var words: [[UInt8]: String] = [:]
         for (entry, reply) in zip(sessions, replies) {
           words[entry.member] = ScriptAnswer(reply)?[0].text
-          if words[entry.member] == "lived" { work.flow.revoked.add(entry.member) }
+          if words[entry.member] == "lived" {
+            work.flow.revoked.add(entry.member, of: revocation.user)
+          }
         }
         return next(&work, words)
       }
