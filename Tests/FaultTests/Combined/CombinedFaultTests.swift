@@ -97,7 +97,7 @@ struct CombinedFaultTests {
 
   private func check(_ scenario: Scenario) async throws {
     let run = try await run(scenario)
-    for finding in run.unexpectedFindings(isSimulated: false).examples {
+    for finding in run.findings.examples {
       let text = "\(run.summary)\n\(finding.text)"
       if finding.rule.dependsOnTiming { expectInTime(false, text) } else { Issue.record("\(text)") }
     }

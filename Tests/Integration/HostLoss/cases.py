@@ -32,6 +32,8 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     small = replace(plain, replicas=1) if plain.is_cluster else plain
     events = {name: Case(partial(event_check.check, event), replace(plain, has_small_disk=event.needs_small_disk))
               for name, event in reversed(EVENTS.items())}
+    yield "control, slow save without the guard", replace(
+        events.pop("stop with a slow save"), control_symptom=event_check.STALL)
     yield from events.items()
     yield "clean restart, ACLs", Case(events["clean restart"].check, replace(plain, uses_acls=True))
     yield "kill, replicas serve no stale data", Case(

@@ -6,7 +6,7 @@ from pathlib import Path
 from hostlab.lab import SERVER_HOSTS, HostLab
 from hostlab.oracle import LOST, Symptoms
 from hostlab.server import Server
-from routine_events import Event, let_disk_fall_behind
+from routine_events import Event, let_disk_fall_behind, stop_with_slow_save
 from stage import Stage
 
 import topology
@@ -76,6 +76,12 @@ def restart(stage: Stage) -> None:
         stage.hold()
 
 
+def stop_and_save(stage: Stage) -> None:
+    guards = Guards(stage.lab)
+    guards.finish(guards.begin("stop", stage.master))
+    stop_with_slow_save(stage)
+
+
 def reboot_each_host(stage: Stage) -> None:
     lab, guards = stage.lab, Guards(stage.lab)
     for host in SERVER_HOSTS:
@@ -122,6 +128,7 @@ def cold_start(lab: HostLab, _settings: list[str]) -> Symptoms:
 GUARDED_EVENTS = {
     "crash and restart, busy disk": Event(crash_and_restart, "Crash with a busy disk", is_crash=True),
     "clean restart": Event(restart, "Clean restart", needs_ballast=True),
+    "stop with a slow save": Event(stop_and_save, "Clean stop with a slow save", needs_ballast=True),
     "rolling reboot": Event(reboot_each_host, "Reboot of each host in turn"),
 }
 LOST_MAJORITY = Event(lose_majority_of_masters, "Crash of two masters", is_crash=True)

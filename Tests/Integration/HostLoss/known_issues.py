@@ -2,8 +2,6 @@
 """The cases that Holdfast fails today. Remove an entry together with its fault."""
 from dataclasses import dataclass
 
-from event_check import STALL
-
 
 @dataclass(frozen=True)
 class KnownIssue:
@@ -33,10 +31,7 @@ KNOWN_ISSUES = (
                      "guarded crash and restart, busy disk", "kill, replicas serve no stale data")
                + _cluster("guarded crash of two masters"),
                intermittent=("EXECABORT",)),
-    KnownIssue("A master is not replaced while it saves its data.", _both("stop with a slow save"), always=(STALL,)),
-    KnownIssue("A write in flight cannot be confirmed once a full disk rejects the barrier's own write.",
-               _cluster("full disk"), intermittent=("UNREPLICATED",)),
     KnownIssue("Writes are still sent to a master that is shutting down.",
-               _both("clean stop", "stop with a slow save", "clean restart", "reboot", "rolling reboot")
+               _both("clean stop", "clean restart", "reboot", "rolling reboot")
                + _both("clean restart, ACLs") + _cluster("failover and stop"), intermittent=("UNCERTAIN",)),
 )

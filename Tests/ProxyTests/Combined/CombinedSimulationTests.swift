@@ -91,7 +91,7 @@ import Testing
 
   private func simulate(_ scenario: Scenario) -> Coverage {
     let run = run(scenario)
-    let findings = run.unexpectedFindings(isSimulated: true).examples.map(\.text)
+    let findings = run.findings.examples.map(\.text)
     if !findings.isEmpty { Issue.record("\(run.summary)\n\(findings.joined(separator: "\n"))") }
     return run.coverage
   }

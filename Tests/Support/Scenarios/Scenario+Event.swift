@@ -86,7 +86,14 @@ extension Scenario {
     /// The same for the snapshot at shutdown.
     package var savesSlowly: Bool { self == .stopWithSlowSave }
     /// False for a double fault, after which fast failover may leave the decision to the servers.
-    var isRoutine: Bool { self != .crashDuringLag }
+    /// Also false if only the guard can shorten the pause; the host lab tests those events with it.
+    func isRoutine(in mode: Mode) -> Bool {
+      switch self {
+      case .crashDuringLag, .stopWithSlowSave: false
+      case .rollingReboot: mode != .cluster
+      default: true
+      }
+    }
     /// For how long no replica can confirm a write.
     var unavoidablePauseMilliseconds: Int64 {
       self == .allReplicasStall ? Self.stallMilliseconds : 0

@@ -52,7 +52,7 @@ package struct Scenario: Sendable, CustomStringConvertible {
 
   package var shardCount: Int { mode == .cluster ? 3 : 1 }
   package var faults: [Fault] { rounds.flatMap { $0 } }
-  package var isRoutine: Bool { event?.isRoutine == true }
+  package var isRoutine: Bool { event?.isRoutine(in: mode) == true }
 
   package var description: String {
     "HOLDFAST_SEED=\(seed) (\(mode); \(settings); \(event?.rawValue ?? "\(rounds)"))"
