@@ -48,6 +48,8 @@ public struct PendingRevocation: Sendable, Hashable {
   package var adoptingUser: [UInt8] = []
   /// Whether this logout of all users had finished, so that only a lost epoch needs another scan.
   package var wasComplete = false
+  /// A Unix time. A key that was attached later is a new login, although its handle matches.
+  package var attachedMillisecondsMax = Int64.max
   /// The delay before the revocation takes effect: the grace period of a regenerated session's old
   /// id.
   public var delayMilliseconds: Int64

@@ -62,7 +62,9 @@ struct RevocationTests {
       let successor = try await rig.ask("SESSION.REGENERATE \(regenerated.id) GRACE 0")
       let login = try await rig.create("USER ann LIMIT 1 EVICT")
       #expect(try await rig.revoke("SESSION.LOGOUTALL bob") == "confirmed")
-      try await rig.direct("SET php:1 guest")
+      // Attachments are timed in milliseconds.
+      try await Task.sleep(for: .milliseconds(2))
+      try await rig.attach("php:1", to: "bob")
       if !isLost { try await rig.direct("SAVE") }
       await lab.initialMaster.kill()
       try await lab.initialMaster.restart()

@@ -4,7 +4,7 @@ import NIOConcurrencyHelpers
 import Platform
 import Sessions
 
-/// The sessions that this host ended last, to end them again if Redis loses confirmed writes.
+/// Recently revoked sessions, which are revoked again if Redis loses confirmed writes.
 ///
 /// Each line of the file `logouts` has a Unix time in milliseconds, `1` for an explicit logout or
 /// else `0`, and a line of a ``RevocationFile``.
@@ -69,7 +69,7 @@ final class RecentLogouts: Sendable {
     queue.asyncAfter(deadline: .now() + .seconds(Self.saveSeconds)) { [weak self] in self?.save() }
   }
 
-  /// Each user's logouts are in their original order.
+  /// Explicit logouts come first, in their original order.
   var all: [PendingRevocation] {
     let now = Self.now
     return state.withLockedValue(\.entries).compactMap { entry in
@@ -77,6 +77,7 @@ final class RecentLogouts: Sendable {
       let age = max(0, now - entry.time)
       logout.delayMilliseconds = max(0, logout.delayMilliseconds - age)
       logout.wasComplete = logout.epoch?.user.isEmpty == true
+      if !logout.handlesAlone.isEmpty { logout.attachedMillisecondsMax = entry.time }
       return age <= Self.ageMillisecondsMax ? logout : nil
     }
   }
