@@ -330,6 +330,10 @@ extension KeyTable {
       details:
         "After a switchover, the time starts when the replicas follow the new master. With "
         + "`in-sync`, it applies only if fewer than `minReplicas` confirm the write."),
+    Field(
+      "exactlyOnce", \.exactlyOnce, .flag,
+      "Retry non-idempotent writes that a new master lacks, instead of replying `UNCERTAIN`.",
+      details: "Applies to replicated writes. Requires Redis 7.0, and is refused on a cluster."),
   ]
 
   static let replay: Field<ProxyConfiguration> =

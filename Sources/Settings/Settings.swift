@@ -178,6 +178,8 @@ extension Settings {
     package var usesInSyncSet = false
     /// The fewest replicas that the in-sync set must have.
     package var minReplicas = 1
+    /// Whether writes in flight are resolved after a failover.
+    package var exactlyOnce = false
     /// How long replicas may take. After that the write is answered `UNREPLICATED`.
     package var timeoutMilliseconds: Int64 = 1000
 

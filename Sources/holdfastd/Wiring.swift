@@ -80,6 +80,7 @@ struct Wiring {
     proxy.port = settings.tcp.address?.port ?? 0
     proxy.durability = durability(settings.durability)
     proxy.usesInSyncSet = settings.durability.usesInSyncSet
+    proxy.isExactlyOnce = settings.durability.exactlyOnce
     proxy.minReplicas = settings.durability.minReplicas
     proxy.knowsReplicas = settings.redis.address == nil
     proxy.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)

@@ -198,6 +198,14 @@ extension Metric {
     .counter("holdfast_uncertain_total", "Commands that failed with UNCERTAIN.") {
       $0.counts.uncertain
     },
+    .counter(
+      "holdfast_writes_resolved_total",
+      "Writes in doubt that durability.exactlyOnce retried or kept."
+    ) { $0.counts.resolved },
+    .counter(
+      "holdfast_writes_unresolved_total",
+      "Writes that stayed in doubt after their stamp was looked up."
+    ) { $0.counts.unresolved },
     .counter("holdfast_nomaster_total", "Commands that failed with NOMASTER.") {
       $0.counts.noMaster
     },

@@ -11,6 +11,7 @@ struct CommandReader {
   let eval = CommandTable.standard.find(named: "EVAL")
   let evalReadOnly = CommandTable.standard.find(named: "EVAL_RO")
   let touches = ["GETEX", "HGETEX"].compactMap { CommandTable.standard.find(named: $0) }
+  let hiddenStamps = HiddenStamps()
   let modules = ModuleCommands()
   private let storage = Storage()
 
@@ -56,6 +57,10 @@ struct CommandReader {
   func isScript(_ command: [UInt8]) -> Bool {
     guard let facts = index(of: command).map(table.facts) else { return false }
     return facts.rule == .script && facts.keys == .countedAtTwo
+  }
+
+  func publishes(_ command: [UInt8]) -> Bool {
+    ["PUBLISH", "SPUBLISH"].contains(name(of: command))
   }
 
   func displayName(_ index: CommandIndex) -> String {
@@ -124,6 +129,23 @@ struct CommandReader {
       }
     }
     return lost
+  }
+
+  /// Passes each command that has unsent bytes to `body`, until that returns false.
+  func forEachUnsent(
+    _ queue: InFlightQueue,
+    _ body: (InFlightEntry, _ number: UInt64, _ unsentBytes: Int, RequestArguments) -> Bool
+  ) {
+    var (next, continues) = (queue.firstUnsent, true)
+    while continues, next.index < queue.entries.count {
+      let (entry, offset) = (queue.entries[next.index], next.offset)
+      forEachCommand(queue, offset..<offset + entry.byteCount) { start, frame, arguments in
+        let unsent = min(frame.count, offset + start + frame.count - queue.sentOffset)
+        if continues, unsent > 0 { continues = body(entry, next.number, unsent, arguments) }
+        next.number += 1
+      }
+      (next.index, next.offset) = (next.index + 1, offset + entry.byteCount)
+    }
   }
 
   /// - Parameter body: Receives each command's offset in the entry, and its bytes.

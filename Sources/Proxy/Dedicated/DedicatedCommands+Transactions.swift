@@ -38,6 +38,17 @@ extension DedicatedCommands {
       // For the client, any reply to `EXEC` ends the transaction.
       if case .rejected = result { discard(client, link) }
       return result
+    case .pinnedOnly(.exec) where client.pinned.isWriting && client.durability.isReplicated:
+      let isRestartable = client.pinned.mayPostpone(at: client.order.issued)
+      client.pinned.queuedCommands?.needsStamp = isRestartable
+      if client.pinned.queuedCommands?.attempt?.stamp != nil {
+        upstream.meter.judgedWrite(isResolved: true)
+      }
+      upstream.noteWrite(client)
+      client.pinned.sentEnd()
+      upstream.send(client, frame, .transactionEnd, on: link)
+      // While its reply is held, a later command would keep the transaction from restarting.
+      return .doneBefore(.settle)
     case .pinnedOnly(.exec), .pinnedOnly(.discard):
       if client.pinned.isWriting { upstream.noteWrite(client) }
       client.pinned.sentEnd()
@@ -61,6 +72,13 @@ extension DedicatedCommands {
   ) -> Disposition {
     let upstream = route(client)
     guard let link = client.dedicatedLink.flatMap({ links[$0] }) else {
+      // These need no master.
+      if let index,
+        [.pinnedOnly(.discard), .local(.reset), .local(.quit)].contains(table.facts(index).route),
+        arguments.count == 1
+      {
+        return handleInFailedTransaction(client, index, arguments, false)
+      }
       guard upstream.maySend(.background, of: client) else { return upstream.awaitWrites(client) }
       return pin(client, index, arguments, frame)
     }
@@ -154,7 +172,7 @@ extension DedicatedCommands {
     return .done
   }
 
-  private func discard(_ client: Client, _ link: Link) {
+  func discard(_ client: Client, _ link: Link) {
     [UInt8].command(["DISCARD"]).withUnsafeBytes {
       link.upstream.enqueue($0, client.id, 0, .own, on: link)
     }
@@ -185,7 +203,7 @@ extension DedicatedCommands {
     case .pinnedOnly(.exec):
       client.pinned.ended()
       let version = client.version
-      if isWatchBroken {
+      if isWatchBroken, client.order.issued >= client.deferred.mayHaveRunBefore {
         context.reply(client) { $0.writeNullArray(version) }
       } else {
         context.replyNotExecuted(client, ErrorReply.transactionLost)

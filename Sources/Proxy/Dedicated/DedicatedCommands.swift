@@ -45,8 +45,12 @@ struct DedicatedCommands: WorkerComponent {
     case .ending: return .wait(.settle)
     case .failed(let isWatchBroken):
       return handleInFailedTransaction(client, index, arguments, isWatchBroken)
-    case .open: return handleInTransaction(client, index, arguments, frame)
-    case .postponed: return handlePostponed(client, index, arguments, frame)
+    case .open:
+      return judgeEarlierAttempt(client, index, frame)
+        ?? handleInTransaction(client, index, arguments, frame)
+    case .postponed:
+      return judgeEarlierAttempt(client, index, frame)
+        ?? handlePostponed(client, index, arguments, frame)
     case .none: break
     }
     guard let link = client.dedicatedLink.flatMap({ links[$0] }) else { return missingLink() }

@@ -5,7 +5,9 @@ import RESP
 extension DedicatedLinks {
   /// Requeues the commands that were not executed or are safe to repeat, including a transaction
   /// that consists of such commands.
-  func lose(of client: Client, _ link: Link) {
+  ///
+  /// - Parameter stamp: The stamp of the unanswered `EXEC`, if any.
+  func lose(of client: Client, _ link: Link, stamp: Stamp? = nil) {
     let blocking = client.pinned.blocking
     client.pinned.detached()
     let entries = link.queue
@@ -28,7 +30,14 @@ extension DedicatedLinks {
       killStaleConnection(link, of: client)
       return context.reconsider(client)
     }
-    answerLost(client, entries, blocking, of: link)
+    if link.staleConnections.areIdentified,
+      restartTransaction(
+        of: client, lost: entries, stamp, silentMilliseconds: now - link.progressMilliseconds)
+    {
+      killStaleConnection(link, of: client)
+    } else {
+      answerLost(client, entries, blocking, of: link)
+    }
     if client.block == .setup { context.waiting.end(client) } else { context.reconsider(client) }
   }
 
@@ -59,9 +68,9 @@ extension DedicatedLinks {
   }
 
   /// The requeued commands may be what breaks their connections.
-  private static let triesMax = 3
+  static let triesMax = 3
 
-  private func doAllRepeat(_ commands: [Unanswered]) -> Bool {
+  func doAllRepeat(_ commands: [Unanswered]) -> Bool {
     Replay.verdicts(commands, policy: configuration.replay).allSatisfy { $0 == .resend }
   }
 

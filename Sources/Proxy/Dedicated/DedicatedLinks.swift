@@ -105,7 +105,7 @@ struct DedicatedLinks: UpstreamComponent {
     case .client, .transactionBegin: guard link.queue.replyCount == 1 else { return false }
     case .own, .lead, .sessionCall, .driverLock, .driverRelease, .kill, .keysScan, .scriptLoad,
       .configSet, .keyspaceEvents, .question, .setup, .unwatch, .tracking,
-      .interrupt, .marker, .move, .unblock, .barrierMark, .barrier:
+      .interrupt, .marker, .move, .unblock, .barrierMark, .barrier, .stamp:
       return false
     }
     // The client must have no later command.

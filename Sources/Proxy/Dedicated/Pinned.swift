@@ -5,19 +5,20 @@
 /// Each event is a method, and each state lists its transitions.
 struct Pinned {
   enum Transaction: Equatable {
-    /// Becomes `open` on `MULTI`.
+    /// Becomes `open` on `MULTI`, and `postponed` if a held transaction restarts.
     case none
-    /// Commands are being queued. Becomes `ending` on `EXEC` or `DISCARD`, and `failed` if the
-    /// connection is lost.
+    /// Commands are being queued. Becomes `ending` on `EXEC` or `DISCARD`, and `postponed` or
+    /// `failed` if the connection is lost.
     ///
     /// `isPoisoned` means that a command was rejected, so `EXEC` must not run the others.
     case open(isPoisoned: Bool, isWriting: Bool)
-    /// `EXEC` or `DISCARD` was sent. Becomes `none` on its reply, or if the connection is lost.
+    /// `EXEC` or `DISCARD` was sent. Becomes `none` on its reply, and `none` or `postponed` if the
+    /// connection is lost.
     case ending(isPoisoned: Bool, isWriting: Bool)
-    /// Redis temporarily rejected a command, and nothing was executed. Becomes `open` on
+    /// Redis temporarily rejected a command, or the connection was lost. Becomes `open` on
     /// another connection, or `failed` if there is none.
     case postponed
-    /// The connection was lost, and nothing was executed. Becomes `none` on `EXEC`, which reports
+    /// The transaction was lost and cannot restart. Becomes `none` on `EXEC`, which reports
     /// the failure, or on `DISCARD`.
     case failed(isWatchBroken: Bool)
   }
@@ -122,9 +123,11 @@ struct Pinned {
 
   /// - Parameter position: The position of the transaction's first command.
   mutating func began(at position: UInt64) {
+    let attempt = transaction == .postponed ? queuedCommands?.attempt : nil
     transaction = .open(isPoisoned: false, isWriting: false)
     transactionContent = TransactionContent()
     queuedCommands = QueuedCommands()
+    queuedCommands?.attempt = attempt
     firstPosition = position
   }
 
@@ -145,6 +148,27 @@ struct Pinned {
     queuedCommands?.removeAll(from: position)
     if isWatching { rejected.watch = RejectedState.Failure(cause: .noMaster, milliseconds: now) }
     watch = .none
+  }
+
+  /// The transaction restarts because its connection was lost.
+  mutating func restarted(from position: UInt64, at now: Int64) {
+    postponed(from: position, at: now)
+    tries += 1
+  }
+
+  /// `EXEC` was answered. Returns the transaction if it could be restarted.
+  mutating func executed(at position: UInt64) -> QueuedCommands? {
+    defer { ended() }
+    queuedCommands?.wasWatched = isWatching
+    return mayPostpone(at: position) ? queuedCommands : nil
+  }
+
+  /// An executed transaction restarts because its master was replaced.
+  mutating func restore(_ commands: QueuedCommands, at now: Int64) {
+    (transaction, queuedCommands) = (.postponed, commands)
+    if commands.wasWatched {
+      rejected.watch = RejectedState.Failure(cause: .noMaster, milliseconds: now)
+    }
   }
 
   /// Holdfast rejected a command between `MULTI` and `EXEC`, so `EXEC` answers `EXECABORT`.

@@ -9,6 +9,10 @@ final class QueuedCommands {
   private var byteCount = 0
   /// The position of the first command that was not kept, because of its size or an error.
   private var firstMissing = UInt64.max
+  var needsStamp = false
+  var wasWatched = false
+  /// The last `EXEC` that may have run. It is judged before another is sent.
+  var attempt: WriteAttempt?
 
   func append(_ command: UnsafeRawBufferPointer, at position: UInt64?) {
     byteCount += command.count

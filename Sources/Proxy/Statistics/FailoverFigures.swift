@@ -23,6 +23,9 @@ public struct FailoverFigures: Sendable, Equatable {
   public var unreplicated = 0
   /// Connections of queue consumers that were closed because a reply was lost.
   public var closedBlocked = 0
+  /// Stamped writes in doubt that were retried or kept, and those that stayed uncertain.
+  var resolved = 0
+  var unresolved = 0
   /// Writes acknowledged by a provisional generation that was abandoned.
   public internal(set) var possiblyLost = ProvisionalWrites()
 
@@ -32,7 +35,7 @@ public struct FailoverFigures: Sendable, Equatable {
   /// The sum of all counts, which increases with each event.
   var total: Int {
     waited + resent + uncertain + noMaster + overloaded + unreplicated + closedBlocked
-      + possiblyLost.count
+      + possiblyLost.count + resolved + unresolved
   }
 
   mutating func addWait(_ milliseconds: Int64) {
@@ -54,6 +57,8 @@ public struct FailoverFigures: Sendable, Equatable {
     later.noMaster -= earlier.noMaster
     later.overloaded -= earlier.overloaded
     later.unreplicated -= earlier.unreplicated
+    later.resolved -= earlier.resolved
+    later.unresolved -= earlier.unresolved
     later.closedBlocked -= earlier.closedBlocked
     later.possiblyLost = ProvisionalWrites()
     return later
@@ -77,6 +82,8 @@ public struct FailoverFigures: Sendable, Equatable {
     left.noMaster += right.noMaster
     left.overloaded += right.overloaded
     left.unreplicated += right.unreplicated
+    left.resolved += right.resolved
+    left.unresolved += right.unresolved
     left.closedBlocked += right.closedBlocked
     left.possiblyLost.add(right.possiblyLost)
   }

@@ -133,6 +133,11 @@ public struct FailoverReport: Sendable, Equatable {
       ("possibly-lost-writes", .count(figures.possiblyLost.count)),
       ("possibly-lost", .array(figures.possiblyLost.list.map { .text($0) })),
     ]
+    if figures.resolved + figures.unresolved > 0 {
+      fields += [
+        ("resolved", .count(figures.resolved)), ("unresolved", .count(figures.unresolved)),
+      ]
+    }
     return .fields(fields)
   }
 }

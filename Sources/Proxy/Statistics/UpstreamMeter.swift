@@ -89,6 +89,16 @@ struct UpstreamMeter {
     failover.resent += count
   }
 
+  mutating func judgedWrite(isResolved: Bool) {
+    if isResolved {
+      counts.resolved += 1
+      failover.resolved += 1
+    } else {
+      counts.unresolved += 1
+      failover.unresolved += 1
+    }
+  }
+
   mutating func uncertain() {
     saw(.uncertain)
     counts.uncertain += 1

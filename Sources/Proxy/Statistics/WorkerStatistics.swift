@@ -36,6 +36,10 @@ public struct WorkerStatistics: Sendable, Equatable {
   public var unreplicated: UInt64 = 0
   /// Connections of queue consumers that were closed because a reply was lost.
   public var closedBlocked: UInt64 = 0
+  /// Stamped writes in doubt that were retried or kept.
+  package var resolved: UInt64 = 0
+  /// Stamped writes that stayed in doubt.
+  package var unresolved: UInt64 = 0
   /// Commands and connections refused by access rules.
   public var denied: UInt64 = 0
   /// Commands refused for all clients (`commands.allow`).
@@ -99,6 +103,8 @@ public struct WorkerStatistics: Sendable, Equatable {
     left.noMaster += right.noMaster
     left.overloaded += right.overloaded
     left.unreplicated += right.unreplicated
+    left.resolved += right.resolved
+    left.unresolved += right.unresolved
     left.closedBlocked += right.closedBlocked
     left.denied += right.denied
     left.refusedCommands += right.refusedCommands

@@ -148,6 +148,12 @@ extension Upstream {
     _ index: CommandIndex?, _ arguments: RequestArguments, _ frame: UnsafeRawBufferPointer,
     _ body: (UnsafeRawBufferPointer) -> Result
   ) -> Result {
+    if stampState.hasRegistered, let index, reader.hiddenStamps.applies(to: index),
+      context.hasFittingArity(index, arguments),
+      let rewritten = HiddenStamps.rewritten(table[index].name, arguments)
+    {
+      return rewritten.withUnsafeBytes(body)
+    }
     guard let rewrites = configuration.rewrites, let index,
       let rewritten = rewrites.rewritten(table[index].name, arguments)
     else { return body(frame) }

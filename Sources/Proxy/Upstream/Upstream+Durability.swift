@@ -50,7 +50,7 @@ extension Upstream {
       case .own, .lead, .kill, .keysScan, .scriptLoad, .configSet, .keyspaceEvents, .question,
         .setup,
         .transactionBegin, .unwatch, .tracking, .interrupt, .marker, .move, .unblock, .barrierMark,
-        .barrier:
+        .barrier, .stamp:
         false
       }
     return mayAcknowledge ? reader.first(of: link) : nil
@@ -59,11 +59,12 @@ extension Upstream {
   /// Answers a command, or holds its reply. `write` is the result of ``writeOfFirst(_:)``.
   func acknowledge(
     _ client: Client, _ due: DueReply, _ reply: UnsafeRawBufferPointer, write: [UInt8]?,
-    on link: Link
+    transaction: QueuedCommands? = nil, on link: Link
   ) {
-    guard let write, let (effect, content) = classify(write, due, of: client) else {
-      return complete(client, due, reply)
-    }
+    guard let write else { return complete(client, due, reply) }
+    guard let (effect, content) = classify(write, due, of: client),
+      reply.first != UInt8(ascii: "-") || !followsHeldWrite(client, on: link)
+    else { return completeInOrder(client, due, reply, to: write, on: link) }
     if held.conditions.master == .provisional {
       held.acknowledgedProvisionally(reader.summary(of: write))
     }
@@ -71,7 +72,7 @@ extension Upstream {
     facts.content = content.narrowed(to: reply)
     guard held.conditions.replyVerdict(facts, at: Instant(now)) != .release,
       !hasWrittenNothing(due, reply, write)
-    else { return complete(client, due, reply) }
+    else { return completeInOrder(client, due, reply, to: write, on: link) }
     // The meter has already counted a command that was in flight when the master was lost.
     let isWait =
       isFenced
@@ -81,7 +82,8 @@ extension Upstream {
       client,
       HeldReply(
         due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait,
-        firstRound: held.barrier.firstRound(coveringReplyOn: link.id)))
+        firstRound: held.barrier.firstRound(coveringReplyOn: link.id),
+        stamp: link.wire?.stamp(of: link.queue.answeredCount - 1), transaction: transaction))
   }
 
   /// Holds the reply to `WAIT`, or a session command's confirmation, until these replicas have all
@@ -100,7 +102,7 @@ extension Upstream {
     askReplicas()
   }
 
-  private func hold(_ client: Client, _ item: HeldReply) {
+  func hold(_ client: Client, _ item: HeldReply) {
     context.budget.charge(client, for: item)
     held.memory.add(item.reply.count)
     held.append(item)
@@ -109,7 +111,7 @@ extension Upstream {
   /// Backpressure cannot stop replies that are already on their way. Before they reach an output
   /// limit, which would close a connection and lose their data, the held replies of the client with
   /// the most bytes expire early.
-  private func limitHeld(for client: Client) {
+  func limitHeld(for client: Client) {
     var largest = client.usage.heldBytes > configuration.outputBytesPerClientMax / 2 ? client : nil
     if context.budget.heldBytes > configuration.outputBytesMax / 4 * 3 {
       largest = clients.all.max { $0.usage.heldBytes < $1.usage.heldBytes }
@@ -207,7 +209,10 @@ extension Upstream {
       retryFacts($0.command, of: $0.due.client, $0.due.position, $0.due.kind)
     }
     let verdicts = Replay.verdicts(unanswered, policy: configuration.replay, behind: &behind)
+    let stamped = Set(lost.filter { $0.stamp != nil && $0.due.kind.isAppCommand }.map(\.due.client))
     for (item, replay) in zip(lost, verdicts) {
+      let isInDoubt = stamped.contains(item.due.client) || attempts[item.due.client] != nil
+      if isInDoubt, deferInDoubt(item) { continue }
       finish(
         item, held.conditions.replyVerdict(item.facts, at: Instant(now)),
         isRepeatable: replay == .resend)
@@ -238,7 +243,7 @@ extension Upstream {
         retries.deferCommand(
           due, item.command, of: client, on: link, isUnknown: true, isReplyLost: true,
           retryMilliseconds: now)
-      } else {
+      } else if !dedicatedLinks.restartTransaction(of: client, held: item) {
         answer(client, item, with: fallback, uncertainText: ErrorReply.uncertain)
       }
     }

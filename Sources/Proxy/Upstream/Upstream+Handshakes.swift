@@ -75,6 +75,8 @@ extension Upstream {
       scriptLoader.loadAll(on: link)
       sendKeyspaceEvents(on: link)
       retries.retrySuspects(link)
+      stamps.maintain(on: link)
+      retries.resolveAttempts()
       retries.resendDue(link, isNew: true)
       wakeMasterWaiters()
       delegate?.availabilityChanged()

@@ -6,6 +6,9 @@ import Sessions
 // When a connection is lost, commands that are safe to repeat are retried. The rest are
 // `UNCERTAIN`.
 extension Upstream {
+  /// A master that leaves a write unanswered for this long may be shutting down or paused.
+  private static let stallMilliseconds: Int64 = 500
+
   func checkTimeouts(_ link: Link) {
     retries.expire(link)
     let silence = now - link.progressMilliseconds
@@ -18,10 +21,20 @@ extension Upstream {
         if silence > configuration.checkIdleMilliseconds { sendPing(link) }
       } else if silence > configuration.commandTimeoutMilliseconds, !mayBeSilent(link) {
         closeLink(link, event: .timedOut)
+      } else if silence > Self.stallMilliseconds, shouldPauseWrites(link) {
+        held.writesStalled()
       }
       retries.retrySuspects(link)
       retries.resendDue(link)
     }
+  }
+
+  private func shouldPauseWrites(_ link: Link) -> Bool {
+    // With a shorter wait, a pause would fail writes that a slow master still answers.
+    guard configuration.waitMilliseconds >= configuration.commandTimeoutMilliseconds,
+      let entry = link.queue.firstIfSent
+    else { return false }
+    return entry.traffic == .write || entry.kind == .transactionEnd
   }
 
   /// A dedicated connection may be silent while its command blocks. An idle subscriber has an empty
@@ -48,6 +61,7 @@ extension Upstream {
     retries.endUnconfirmed(link)
     scriptLoads.connectionLost(link.id)
     held.connectionLost(link.id)
+    let wire = envelopes.disconnect(link)
     let wasUsed = link.state == .ready
     if let event, !wasUsed { noteFailedAttempt(link, event) }
     if wasUsed || link.state == .handshake { rememberStaleConnection(link) }
@@ -57,7 +71,7 @@ extension Upstream {
     if event != nil { backOff(link, wasUsed: wasUsed) }
     switch link.purpose {
     case .shared:
-      resolveUnanswered(link, suspicion: event == .closed ? (isReplyBegun ? 2 : 1) : 0)
+      resolveUnanswered(link, wire, suspicion: event == .closed ? (isReplyBegun ? 2 : 1) : 0)
       if pool.has(link) { connect(link) }
     case .barrier:
       link.queue.removeAll()
@@ -69,7 +83,9 @@ extension Upstream {
       if event == nil { pool.remove(link) }
     case .dedicated(let id):
       pool.remove(link)
-      if let client = clients[id] { dedicatedLinks.lose(of: client, link) }
+      if let client = clients[id] {
+        dedicatedLinks.lose(of: client, link, stamp: wire?.envelope?.stamp)
+      }
     }
   }
 
@@ -90,12 +106,16 @@ extension Upstream {
   /// `UNCERTAIN`.
   ///
   /// - Parameter suspicion: How strongly the loss points at the command whose reply was due.
-  private func resolveUnanswered(_ link: Link, suspicion: Int) {
+  private func resolveUnanswered(_ link: Link, _ wire: Envelopes.Wire?, suspicion: Int) {
     guard !link.queue.isEmpty else { return }
     let isBegun = link.queue.sentOffset > link.queue.firstOffset
     let lost = lostCommands(link.queue)
+    let inDoubt = recordAttempts(lost, link, wire)
     link.queue.removeAll()
-    let verdicts = retries.judgeLost(lost, on: link)
+    var judged = retries.judgeLost(lost.filter { !inDoubt.contains($0.due.client) }, on: link)[...]
+    let verdicts: [Verdict] = lost.map {
+      inDoubt.contains($0.due.client) ? .resend : judged.popFirst() ?? .uncertain
+    }
     let isSuspect = suspicion > 0 && isBegun
     if isSuspect { link.isolatedGeneration = link.generation }
     let breaker = isSuspect ? breaker(among: lost, link, suspicion) : nil
@@ -133,6 +153,27 @@ extension Upstream {
       case .uncertain: answerUncertain(client, command.due)
       }
     }
+  }
+
+  /// Returns the clients whose verdicts must wait for a stamp.
+  private func recordAttempts(_ lost: [LostCommand], _ link: Link, _ wire: Envelopes.Wire?)
+    -> Set<ClientID>
+  {
+    let silence = now - link.progressMilliseconds
+    let stamps: [Stamp?] = zip(lost, link.queue.answeredCount...).map { command, number in
+      // A script that has blocked this master would block the next one too.
+      let isSuspect =
+        !configuration.retriesSlowReads && reader.isScript(command.bytes)
+        && SlowReads.precedesHang(command, oldest: lost[0], silentMilliseconds: silence)
+      let isProtected = command.due.kind.isAppCommand && command.facts.wasSent && !isSuspect
+      return isProtected ? wire?.stamp(of: number) : nil
+    }
+    let stamped = zip(lost, stamps).filter { $1 != nil && $0.facts.isWrite }.map(\.0.due.client)
+    let inDoubt = Set(stamped).union(attempts.keys)
+    for (command, stamp) in zip(lost, stamps) where inDoubt.contains(command.due.client) {
+      retries.record(command.facts.wasSent ? WriteAttempt(stamp: stamp) : nil, of: command.due)
+    }
+    return inDoubt
   }
 
   /// The client whose commands keep breaking a connection that carries no other client's.

@@ -55,6 +55,8 @@ final class Upstream: WorkerComponent {
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
   var waiters = WaitLists()
   var held: HeldReplies
+  var stampState = Stamps.State()
+  var attempts: [ClientID: ClientAttempts] = [:]
   var primed = PrimedState()
   var scriptLoads = ScriptLoads()
   var rejoin = RejoinCheck()
@@ -74,6 +76,8 @@ final class Upstream: WorkerComponent {
   }
 
   var retries: Retries { Retries(upstream: self) }
+  var stamps: Stamps { Stamps(upstream: self) }
+  var envelopes: Envelopes { Envelopes(upstream: self) }
   var errorHandler: ErrorHandler { ErrorHandler(upstream: self) }
   var scriptLoader: ScriptLoader { ScriptLoader(upstream: self) }
   var dedicatedLinks: DedicatedLinks { DedicatedLinks(upstream: self) }
@@ -127,6 +131,7 @@ final class Upstream: WorkerComponent {
     if isNewGeneration {
       pool.databases.askAgain(now: now)
       (scriptLoads, rejoin) = (ScriptLoads(), RejoinCheck())
+      stampState.registries = [:]
       if hadMaster { unsteadyMilliseconds = now }
       let writesBehind = writesBehindHeld()
       for link in pool.all where link.state != .idle && link.generation != view.generation {
@@ -158,6 +163,7 @@ final class Upstream: WorkerComponent {
 
   /// Continues the requests that no longer have a reason to wait.
   func resumeRequests() {
+    retries.resolveAttempts()
     wakeMasterWaiters()
     for link in pool.all where link.isReady { retries.resendDue(link) }
     delegate?.availabilityChanged()
@@ -252,7 +258,11 @@ final class Upstream: WorkerComponent {
 
   /// Times out, opens and reauthenticates connections.
   func tickConnections() {
-    for link in pool.all { checkTimeouts(link) }
+    retries.resolveAttempts()
+    for link in pool.all {
+      checkTimeouts(link)
+      stamps.maintain(on: link)
+    }
     makeLinks()
     reauthenticator.reauthenticateLinks()
     dedicatedLinks.moveSubscribers()

@@ -50,6 +50,8 @@ public struct ProxyConfiguration: Sendable {
   package var usesInSyncSet = false
   /// The fewest replicas that the in-sync set must have.
   package var minReplicas = 1
+  /// Whether replicated writes carry a stamp, so that a failover does not leave them uncertain.
+  package var isExactlyOnce = false
   /// With fewer replicas, writes with the configured durability are not sent.
   package var replicasNeededToWrite: Int { WritePolicy(self).isInSync ? minReplicas : 0 }
   /// False for a fixed address, where nothing says which replica a failover would promote.

@@ -43,6 +43,7 @@ extension Worker {
       else { break }
       (index, length) = (next.index, request.byteCount)
     }
+    if command.isWrite { client.writesEnd = client.order.issued }
     context.meter.currentClass = command.isWrite ? .write : .read
     upstream.enqueue(
       UnsafeRawBufferPointer(rebasing: bytes[start..<end]), client.id, position, .client, on: link,
@@ -66,6 +67,7 @@ extension Worker {
     guard case .pass = facts.route, !facts.isRoutedByArguments, !facts.isContainer else {
       return nil
     }
+    if case .none = facts.keys, reader.hiddenStamps.applies(to: index) { return nil }
     return (index, facts.isWrite)
   }
 

@@ -189,6 +189,9 @@ extension Worker {
       case .handshake(let handshake):
         handshake.unsent.removeFirst(handshake.unsent.withUnsafeBytes { write(link.id, $0) })
         if !handshake.unsent.isEmpty { link.isWritable = false }
+      case .ready where configuration.isExactlyOnce || link.wire != nil:
+        link.isWritable = link.upstream.envelopes.flush(link) { write(link.id, $0) }
+        link.wasFlushed = link.isWritable && link.queue.unsentBytes == 0
       case .ready:
         guard link.queue.unsentBytes > 0 else { continue }
         link.queue.takeUnsent { write(link.id, $0) }

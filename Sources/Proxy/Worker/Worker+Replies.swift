@@ -13,10 +13,18 @@ extension Worker {
   {
     let id = link.id
     var offset = start
+    var wire = link.wire
     while link.id == id {
+      if wire?.envelope == nil { wire = nil }
+      if let wire, !link.isDiscarding {
+        offset = upstream.envelopes.readLines(link, wire, bytes, from: offset)
+        guard link.id == id else { break }
+      }
       do throws(ProtocolError) {
         guard let frame = try link.scanner.next(in: bytes, from: offset) else { return offset }
-        if usesFastPaths, let byteCount = deliverBatch(link, upstream, frame, bytes, from: offset) {
+        if usesFastPaths, wire == nil,
+          let byteCount = deliverBatch(link, upstream, frame, bytes, from: offset)
+        {
           offset += byteCount
           continue
         }
@@ -58,11 +66,24 @@ extension Worker {
   ) {
     switch link.phase {
     case .ready:
+      if let wire = link.wire, !frame.isPush { return unwrap(link, wire, frame, reply) }
       if link.isDiscarding { deliverTooLarge(link) } else { deliver(link, upstream, frame, reply) }
     // A late message for the connection's previous client is not a reply.
     case .handshake(let handshake):
       if !frame.isPush { upstream.receiveHandshakeReply(link, handshake, reply) }
     case .idle, .connecting: break
+    }
+  }
+
+  @inline(never) private func unwrap(
+    _ link: Link, _ wire: Envelopes.Wire, _ frame: Frame, _ reply: UnsafeRawBufferPointer
+  ) {
+    link.upstream.envelopes.receive(reply, link, wire) {
+      if link.isDiscarding {
+        deliverTooLarge(link)
+      } else {
+        deliver(link, link.upstream, frame, $0)
+      }
     }
   }
 
@@ -85,8 +106,9 @@ extension Worker {
       return
     }
     guard let kind = link.queue.firstKind else { return upstream.closeLink(link, event: .closed) }
-    let write =
+    var write =
       isRefused || kind == .lead || !upstream.mayHoldWrites ? nil : upstream.writeOfFirst(link)
+    if write == nil, link.wire != nil, kind == .client { write = upstream.commandBehindHeld(link) }
     if isRefused, !upstream.reauthenticator.isAuthReplyDue(link),
       upstream.errorHandler.interceptError(link, reply) || endRefusedRetry(link, reply)
         || hideRedirect(link, reply)
@@ -110,7 +132,7 @@ extension Worker {
       }
     case .client, .sessionCall, .lead, .kill, .keysScan, .setup, .transactionBegin, .transactionEnd,
       .unwatch, .interrupt, .marker, .move, .unblock, .keyspaceEvents, .question, .barrierMark,
-      .barrier:
+      .barrier, .stamp:
       break
     case .scriptLoad: upstream.scriptLoader.remember(link, reply)
     case .configSet: upstream.rememberKeyspaceEvents(link, reply)
@@ -172,7 +194,7 @@ extension Worker {
     if due.kind.hasPosition { context.budget.refund(client, due.releasedBytes) }
     guard let client else { return settleOwn(link, due, reply) }
     switch due.kind {
-    case .own, .marker, .move, .keyspaceEvents, .question, .barrierMark, .barrier: break
+    case .own, .marker, .move, .keyspaceEvents, .question, .barrierMark, .barrier, .stamp: break
     case .lead:
       guard let run = client.sessionRuns[due.position], let count = run.leadReplies else { break }
       run.leadReplies = count + 1
@@ -190,8 +212,8 @@ extension Worker {
       if reply.first == UInt8(ascii: "-") { client.pinned.notBegun() }
       upstream.complete(client, due, reply)
     case .transactionEnd:
-      client.pinned.ended()
-      upstream.acknowledge(client, due, reply, write: write, on: link)
+      let transaction = client.pinned.executed(at: due.position)
+      upstream.acknowledge(client, due, reply, write: write, transaction: transaction, on: link)
     case .unwatch:
       if reply.first == UInt8(ascii: "+") { client.pinned.unwatched(at: due.position) }
       upstream.complete(client, due, reply)
@@ -212,6 +234,7 @@ extension Worker {
   private func settleOwn(_ link: Link, _ due: DueReply, _ reply: UnsafeRawBufferPointer) {
     switch due.kind {
     case .barrierMark, .barrier: link.upstream.receiveBarrierReply(due, reply)
+    case .stamp: link.upstream.stamps.receive(due, reply)
     case .keyspaceEvents: link.upstream.learnKeyspaceEvents(reply)
     case .question: link.upstream.receiveAnswer(due.position, reply)
     case .client, .own, .lead, .sessionCall, .driverLock, .driverRelease, .kill, .keysScan,

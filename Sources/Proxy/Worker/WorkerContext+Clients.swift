@@ -196,6 +196,7 @@ extension WorkerContext {
 
   /// Returns a command as its client sent it. Access rules must not see the rewritten form.
   private func withoutRewrites(_ command: [UInt8]) -> [UInt8] {
+    if let original = reader.withArguments(command, HiddenStamps.original) { return original }
     guard let rewrites = configuration.rewrites,
       let original = reader.withArguments(command, rewrites.original(of:)),
       let name = reader.name(of: original),

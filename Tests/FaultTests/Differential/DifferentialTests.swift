@@ -25,6 +25,11 @@ struct DifferentialTests {
   @Test("With profile permissive: CONFIG, DEBUG, ACL, FLUSHALL and their kin")
   func administration() async throws { try await Self.check(.administration, count: 63) }
 
+  @Test(arguments: [SequenceKind.data, .transactions])
+  func exactlyOnce(kind: SequenceKind) async throws {
+    try await Self.check(kind, count: 90, isExactlyOnce: true)
+  }
+
   private static let regressions: [UInt64] = [
     36_257_035,  // HELLO's error for a huge option is shorter than that of Redis.
     77_163_037,  // Redis also invalidates keys that were read before a RESET.
@@ -35,9 +40,17 @@ struct DifferentialTests {
       1...(TestRun.isLong ? count : count / 3), regressions: regressions, exploring: 13 * count)
   }
 
-  private static func check(_ kind: SequenceKind, count: UInt64) async throws {
-    let arguments = kind == .administration ? setting("commands.profile=permissive") : []
-    try await withFixed({ $0.extraRedis = ServerPair.configuration }, arguments: arguments) {
+  private static func check(_ kind: SequenceKind, count: UInt64, isExactlyOnce: Bool = false)
+    async throws
+  {
+    var arguments = kind == .administration ? setting("commands.profile=permissive") : []
+    if isExactlyOnce {
+      arguments += setting("durability.mode=replicated", "durability.exactlyOnce=true")
+    }
+    let configure: @Sendable (inout TopologyOptions) -> Void = {
+      ($0.extraRedis, $0.replicas) = (ServerPair.configuration, isExactlyOnce ? 1 : 0)
+    }
+    try await withFixed(configure, arguments: arguments) {
       lab, daemon in
       // `HELLO` says the master's version once it is known.
       try await daemon.waitUntilServing()

@@ -26,11 +26,6 @@ def _both(*events: str) -> tuple[str, ...]:
 
 
 KNOWN_ISSUES = (
-    KnownIssue("A transaction fails if its connection is lost before EXEC is sent, although nothing has run.",
-               _both("kill", "crash and restart", "crash and restart, busy disk", "crash and delayed restart",
-                     "guarded crash and restart, busy disk", "kill, replicas serve no stale data")
-               + _cluster("guarded crash of two masters"),
-               intermittent=("EXECABORT",)),
     KnownIssue("Writes are still sent to a master that is shutting down.",
                _both("clean stop", "clean restart", "reboot", "rolling reboot")
                + _both("clean restart, ACLs") + _cluster("failover and stop"), intermittent=("UNCERTAIN",)),

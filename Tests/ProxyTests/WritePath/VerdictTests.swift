@@ -8,12 +8,13 @@ import Testing
   private static let inSync = WritePolicy.replicated(.inSync, timeoutMilliseconds: 100)
 
   private static let all: [WriteConditions] = WriteConditions.Master.allCases.flatMap { master in
-    (0..<128).map { (bits: Int) in
+    (0..<256).map { (bits: Int) in
       func has(_ bit: Int) -> Bool { bits & (1 << bit) != 0 }
       return WriteConditions(
         generation: has(6) ? 1 : 0, master: master,
         fence: has(0) ? .raised(covered: Instant(0)) : .none,
-        isViewStale: has(1), lacksReplicas: has(2), isMemoryFull: has(3), mayBeCutOff: has(4),
+        isViewStale: has(1), lacksReplicas: has(2), isStalled: has(7), isMemoryFull: has(3),
+        mayBeCutOff: has(4),
         writeLease: has(5) ? .unconfirmed : .unlimited)
     }
   }
@@ -25,8 +26,8 @@ import Testing
       case .background, .continuation: [.fence]
       case .touch: [.fence, .memory]
       case .comparison: [.replicas, .memory]
-      case .write, .blockingPop: [.fence, .replicas, .memory]
-      case .lock: [.confirmation, .fence, .replicas, .memory]
+      case .write, .blockingPop: [.fence, .replicas, .memory, .stall]
+      case .lock: [.confirmation, .fence, .replicas, .memory, .stall]
       }
     for policy in [.async, .replicated(.all, timeoutMilliseconds: 100), Self.inSync] {
       for conditions in Self.all {
@@ -35,6 +36,7 @@ import Testing
           switch $0 {
           case .confirmation: conditions.master != .confirmed
           case .fence: conditions.isFenced
+          case .stall: conditions.isStalled && policy != .async
           case .replicas: isGated
           case .memory: conditions.isMemoryFull && policy != .async && !isGated
           }

@@ -27,6 +27,7 @@ package final class FakeConnection {
   /// On a cluster node: whether `ASKING` applies, and the keys of the open transaction.
   var isAsking = false
   var transactionKeys: [[UInt8]] = []
+  private var skipsReply = false
   private var scanner = RequestScanner(limits: ScanLimits())
 
   package init(id: Int64, master: FakeMaster) {
@@ -39,7 +40,10 @@ package final class FakeConnection {
     var count = 0
     while count < limit, !isGone, !master.isFrozen, blockedOn == nil, let command = takeCommand() {
       count += 1
+      let (isSkipped, length) = (skipsReply, outbox.count)
+      skipsReply = false
       take(command)
+      if isSkipped { outbox = Array(outbox.prefix(length)) }
     }
     return count
   }
@@ -227,6 +231,7 @@ package final class FakeConnection {
 
   private func answerClient(_ command: [String]) {
     switch command[1].uppercased() {
+    case "REPLY": skipsReply = true
     case "ID": outbox.writeInteger(id)
     case "KILL":
       let victim = Int64(command[3]).flatMap { master.connections[$0] }

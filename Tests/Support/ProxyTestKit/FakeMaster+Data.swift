@@ -22,6 +22,7 @@ extension FakeConnection {
   package func execute(_ name: String, _ command: [String]) {
     let isWrite = Self.writes.contains(name)
     if isRefused(name) { return outbox.writeError(Self.readOnly) }
+    if executeForStamps(command) { return }
     if name.hasPrefix("EVAL"), command.count == 3, command[2] == "1" {
       return outbox.writeError("ERR Number of keys can't be greater than number of args")
     }

@@ -110,13 +110,14 @@ struct Barrier {
     "redis.call('PEXPIRE',KEYS[1],10000);redis.call('SET',KEYS[1],'','PX',10000);"
     + "redis.pcall('DEL',KEYS[1]);return(1)"
 
-  /// Whether a pushed message is a round's `PUBLISH`, or a keyspace notification about its key.
+  /// Whether a pushed message is a round's `PUBLISH`, or a keyspace notification about its key or
+  /// about the stamps.
   static func isOwn(message: UnsafeRawBufferPointer) -> Bool {
     // Nearly all other messages are rejected without parsing.
     let tail = message.suffix(96)
     guard
       tail.indices.contains(where: {
-        tail[$0] == UInt8(ascii: "h") && tail[$0...].starts(with: channel.utf8)
+        tail[$0] == UInt8(ascii: "h") && tail[$0...].starts(with: "holdfast:".utf8)
       }),
       let parts = RESPValue(reply: message)?.elements?.compactMap(\.text), parts.count >= 3,
       parts[0].hasSuffix("message")
@@ -124,6 +125,8 @@ struct Barrier {
     let (name, payload) = (parts[parts.count - 2], parts[parts.count - 1])
     return name == channel || name.hasPrefix("__keyspace@0__:\(channel):")
       || name.hasPrefix("__keyevent@0__:") && payload.hasPrefix("\(channel):")
+      || name.hasPrefix("__keyspace@") && name.hasSuffix("__:\(Stamp.key)")
+      || name.hasPrefix("__keyevent@") && payload == Stamp.key
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {

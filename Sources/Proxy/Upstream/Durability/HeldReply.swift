@@ -14,4 +14,7 @@ struct HeldReply {
   var firstRound: UInt64
   /// Which replicas had the write at the last round.
   var coverage = ReplicaCoverage()
+  var stamp: Stamp?
+  /// For `EXEC`, the transaction's commands if it can be restarted.
+  var transaction: QueuedCommands?
 }

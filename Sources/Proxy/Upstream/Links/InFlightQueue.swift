@@ -49,6 +49,11 @@ enum EntryKind: UInt8, Sendable {
   case barrierMark
   /// The last command of the ``Barrier``.
   case barrier
+  /// A command of ``Stamps``. The position is its request's number.
+  case stamp
+
+  /// Whether it forwards an app's data command.
+  var isAppCommand: Bool { self == .client || self == .driverLock || self == .driverRelease }
 
   /// Whether the reply takes a position in the client's order.
   var hasPosition: Bool {
@@ -57,7 +62,7 @@ enum EntryKind: UInt8, Sendable {
       .transactionBegin, .transactionEnd, .unwatch, .tracking, .interrupt:
       true
     case .own, .lead, .keysScan, .marker, .move, .unblock, .keyspaceEvents, .question, .setup,
-      .barrierMark, .barrier:
+      .barrierMark, .barrier, .stamp:
       false
     }
   }
@@ -184,6 +189,38 @@ struct InFlightQueue {
       sentOffset += taken
       if taken < offered { return }
     }
+  }
+
+  /// Passes at most `byteCount` unsent bytes to `send`. Returns how many were accepted.
+  mutating func takeUnsent(_ byteCount: Int, _ send: (UnsafeRawBufferPointer) -> Int) -> Int {
+    var left = byteCount
+    takeUnsent { bytes in
+      let taken = left > 0 ? send(UnsafeRawBufferPointer(rebasing: bytes.prefix(left))) : 0
+      left -= taken
+      return taken
+    }
+    return byteCount - left
+  }
+
+  /// Makes the last bytes unsent again, because Redis has discarded them.
+  mutating func rewind(_ byteCount: Int) {
+    precondition(sentOffset - byteCount >= firstOffset)
+    sentOffset -= byteCount
+  }
+
+  /// The first entry with unsent bytes: its index, its offset and the number of its first command.
+  var firstUnsent: (index: Int, offset: Int, number: UInt64) {
+    var (index, offset, number) = (entries.count, sentOffset + unsentBytes, countAtEnd)
+    while offset > sentOffset {
+      index -= 1
+      offset -= entries[index].byteCount
+      number -= UInt64(entries[index].count)
+    }
+    return (index, offset, number)
+  }
+
+  var mayHaveUnsentWrite: Bool {
+    entries[firstUnsent.index...].contains { $0.traffic != .read && $0.kind.isAppCommand }
   }
 
   /// The bytes from an offset to the end of its piece.

@@ -68,6 +68,8 @@ final class Link {
   /// When its blocking command may next be interrupted for a changed password.
   var nextUnblockMilliseconds = Int64.min
   var queue = InFlightQueue()
+  /// Nil unless the connection was used with `durability.exactlyOnce`.
+  var wire: Envelopes.Wire?
   var deferred = DeferredQueue()
   /// Where the command that is being answered begins in its entry, as far as that is known.
   var place = ReplyCursor()

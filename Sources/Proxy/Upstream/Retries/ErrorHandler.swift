@@ -21,7 +21,8 @@ struct ErrorHandler: UpstreamComponent {
 
   /// Returns whether the error was handled, so that the client must not get it.
   func interceptError(_ link: Link, _ reply: UnsafeRawBufferPointer) -> Bool {
-    guard let entry = link.queue.entries.first, entry.kind != .kill, entry.kind != .interrupt else {
+    guard let entry = link.queue.entries.first, ![.kill, .interrupt, .stamp].contains(entry.kind)
+    else {
       return false
     }
     let isAppScript = isAppScriptFirst(link)

@@ -10,10 +10,10 @@ enum Verdict: Equatable {
 /// The facts that decide whether an unanswered command is retried.
 struct Unanswered {
   let client: SlotID<Client>
-  let replay: ReplayClass
+  var replay: ReplayClass
   let isWrite: Bool
   /// Whether its last byte was handed to the connection; if not, it was not executed.
-  let wasSent: Bool
+  var wasSent: Bool
   var keys: KeyHashes
   /// The keys whose values determine its reply or what it stores elsewhere.
   var sources: KeyHashes

@@ -111,9 +111,9 @@ struct Retries: UpstreamComponent {
       for: .master)
   }
 
-  /// Whether a command is a write that must wait for the end of a fence or for replicas.
+  /// Whether a command must wait for the end of a fence, for replicas or for a stamp.
   func isPaused(_ command: DeferredCommand, of client: Client) -> Bool {
-    !upstream.maySend(effect(of: command, of: client), of: client)
+    isInDoubt(client.id) || !upstream.maySend(effect(of: command, of: client), of: client)
   }
 
   private func effect(of command: DeferredCommand, of client: Client) -> Effect {
@@ -261,7 +261,7 @@ struct Retries: UpstreamComponent {
   }
 
   /// - Parameter text: The error, unless the command may have been executed.
-  private func giveUp(_ command: DeferredCommand, _ text: String) {
+  func giveUp(_ command: DeferredCommand, _ text: String) {
     if let error = command.unconfirmed { return endRefused(command, error.reply) }
     // Client libraries recover from `NOSCRIPT`, and the master is not at fault.
     if let refusal = command.refusal, command.due.kind != .sessionCall, !command.isUnknown,
@@ -298,6 +298,9 @@ struct Retries: UpstreamComponent {
   }
 
   private func end(_ command: DeferredCommand, _ ending: Ending) {
+    if let data = attempt(of: command.due)?.data, clients[command.due.client] != nil {
+      return endRefused(command, data)
+    }
     releaseBudget(command)
     guard let client = clients[command.due.client] else { return }
     client.deferred.removeOne()

@@ -3,7 +3,7 @@
 /// Finds the reads that may have caused a master to hang. A retry would block the next master too.
 enum SlowReads {
   /// Fast failover and host loss detection end a silence sooner than this.
-  private static let hangMilliseconds: Int64 = 2000
+  static let hangMilliseconds: Int64 = 2000
   /// Redis replies after a batch of commands, so the cause need not be the oldest unanswered one.
   private static let batchMicroseconds: Int64 = 20_000
   /// Common reads whose cost does not grow with a collection.
@@ -17,9 +17,15 @@ enum SlowReads {
     _ command: LostCommand, named name: @autoclosure () -> String?, oldest: LostCommand,
     silentMilliseconds: Int64
   ) -> Bool {
-    silentMilliseconds >= hangMilliseconds && command.due.kind == .client && command.facts.wasSent
-      && command.facts.replay == .read
-      && command.due.sentMicroseconds - oldest.due.sentMicroseconds <= batchMicroseconds
+    command.facts.replay == .read
+      && precedesHang(command, oldest: oldest, silentMilliseconds: silentMilliseconds)
       && !lookups.contains(name() ?? "")
+  }
+
+  static func precedesHang(_ command: LostCommand, oldest: LostCommand, silentMilliseconds: Int64)
+    -> Bool
+  {
+    silentMilliseconds >= hangMilliseconds && command.due.kind == .client && command.facts.wasSent
+      && command.due.sentMicroseconds - oldest.due.sentMicroseconds <= batchMicroseconds
   }
 }

@@ -10,6 +10,8 @@ enum SendVerdict: Equatable {
     case replicas
     /// The replies that wait for replicas have used up their memory.
     case memory
+    /// The master has stopped answering writes.
+    case stall
     /// A majority of the sentinels has yet to confirm the master.
     case confirmation
   }
@@ -30,7 +32,9 @@ extension WriteConditions {
     case .touch: return isFenced ? .wait(.fence) : ofReplicas == .wait(.replicas) ? .send : ofMemory
     case .background, .continuation: return isFenced ? .wait(.fence) : .send
     case .lock where master != .confirmed: return .wait(.confirmation)
-    case .write, .blockingPop, .lock: return isFenced ? .wait(.fence) : ofReplicas
+    case .write, .blockingPop, .lock:
+      if isFenced { return .wait(.fence) }
+      return isStalled && policy.isReplicated && ofReplicas == .send ? .wait(.stall) : ofReplicas
     }
   }
 }

@@ -37,6 +37,8 @@ struct WriteConditions {
   var isViewStale = false
   /// Whether the ``ReplicaGate`` is closed.
   var lacksReplicas = false
+  /// Whether the master has stopped answering writes. Further ones would only become uncertain.
+  var isStalled = false
   /// See ``HeldMemory``.
   var isMemoryFull = false
   /// Whether the master may be on the minority side of a partition.

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+// Restarting a transaction on another connection, after the client has some of its replies.
+extension DedicatedLinks {
+  /// Returns false if the transaction of a lost connection cannot be restarted.
+  func restartTransaction(
+    of client: Client, lost queue: InFlightQueue, _ stamp: Stamp?, silentMilliseconds: Int64
+  ) -> Bool {
+    let lost = upstream.lostCommands(queue).filter(\.due.kind.hasPosition)
+    let opening = lost.prefix {
+      !client.pinned.isQueued(at: $0.due.position)
+        && ["WATCH", "MULTI"].contains(reader.name(of: $0.bytes))
+    }
+    let rest = lost.dropFirst(opening.count)
+    let position = rest.first?.due.position ?? client.order.issued
+    let exec = rest.last.flatMap { reader.name(of: $0.bytes) == "EXEC" ? $0 : nil }
+    let isWatched = client.pinned.isWatching || client.pinned.rejected.watch != nil
+    // An open transaction with watched keys only has to answer null, which needs no connection.
+    guard exec != nil || client.pinned.isOpen && !isWatched, client.block != .closing,
+      client.pinned.tries < Self.triesMax, client.pinned.mayPostpone(at: position),
+      position + UInt64(rest.count) == client.order.issued, lost.allSatisfy(\.due.isSeen),
+      // A cluster's unwatched transaction is not queued on this connection.
+      client.cluster?.transaction == nil, let commands = client.pinned.queuedCommands,
+      exec == nil || now < context.deadline(of: client, position)
+    else { return false }
+    // A script that has blocked this master would block the next one too.
+    if exec?.facts.wasSent == true, !configuration.retriesSlowReads,
+      silentMilliseconds >= SlowReads.hangMilliseconds,
+      commands.all.contains(where: reader.isScript)
+    {
+      return false
+    }
+    if let exec, exec.facts.wasSent, client.pinned.isWriting {
+      guard commands.hasAll(before: exec.due.position),
+        stamp != nil || !isWatched && isRepeatable(commands, of: client)
+      else { return false }
+      commands.attempt = WriteAttempt(stamp: stamp)
+      client.deferred.noteDedicatedAttempts(before: client.order.issued)
+    }
+    client.pinned.restarted(from: position, at: now)
+    for command in lost { context.refund(command.due) }
+    for command in opening { context.answerSimple(client, command.due, "OK") }
+    if !rest.isEmpty { context.requeue(client, rest.map { ($0.due, $0.bytes) }) }
+    return true
+  }
+
+  /// Restarts a transaction whose reply was held when its master was replaced, if that is safe.
+  func restartTransaction(of client: Client, held item: HeldReply) -> Bool {
+    guard let commands = item.transaction, item.due.isSeen, client.order.outstanding == 1,
+      item.due.position + 1 == client.order.issued,
+      client.pinned.isUntouched, client.block == .settle || client.block == nil,
+      item.stamp != nil || !commands.wasWatched && isRepeatable(commands, of: client)
+    else { return false }
+    commands.attempt = item.attempt
+    client.deferred.noteDedicatedAttempts(before: client.order.issued)
+    client.pinned.restore(commands, at: now)
+    context.requeue(client, [(item.due, item.command)])
+    return true
+  }
+
+  func isRepeatable(_ commands: QueuedCommands, of client: Client) -> Bool {
+    doAllRepeat(commands.all.map { upstream.retryFacts($0, of: client.id, 0, .client) })
+  }
+}
+
+extension DedicatedCommands {
+  /// Handles the `EXEC` of a restarted transaction that may have run. Returns nil if it may be sent,
+  /// and for any other command.
+  func judgeEarlierAttempt(
+    _ client: Client, _ index: CommandIndex?, _ frame: UnsafeRawBufferPointer
+  )
+    -> Disposition?
+  {
+    guard let commands = client.pinned.queuedCommands, let attempt = commands.attempt, let index,
+      table.facts(index).route == .pinnedOnly(.exec)
+    else { return nil }
+    guard client.order.isSettled else { return .wait(.settle) }
+    let upstream = route(client)
+    let isWatched = client.pinned.rejected.watch != nil
+    // A null reply makes the app repeat the transaction, which a rollback could bring back.
+    let finding =
+      isWatched && upstream.view.isProvisional ? nil : upstream.stamps.finding(of: attempt)
+    if finding == nil, !upstream.view.isHopeless, !context.hasTimedOut(client) {
+      return .wait(.master)
+    }
+    switch attempt.verdict(
+      finding ?? .unknown, publishes: commands.all.contains(where: reader.publishes))
+    {
+    case .resend: return nil
+    case .unresolved where !isWatched && upstream.dedicatedLinks.isRepeatable(commands, of: client):
+      return nil
+    case .unresolved:
+      upstream.meter.judgedWrite(isResolved: false)
+      endRestarted(client) { due in
+        guard let data = attempt.data else { return upstream.answerUncertain(client, due) }
+        data.withUnsafeBytes { upstream.complete(client, due, $0) }
+      }
+      return .done
+    case .keep(let reply):
+      upstream.meter.judgedWrite(isResolved: true)
+      commands.wasWatched = isWatched
+      endRestarted(client) {
+        upstream.holdAgain(
+          reply, of: client, $0, Array(frame), attempt.stamp, transaction: commands)
+      }
+      return .doneBefore(.settle)
+    }
+  }
+
+  private func endRestarted(_ client: Client, answer: (DueReply) -> Void) {
+    let link = client.dedicatedLink.flatMap { links[$0] }
+    if let link, client.pinned.isOpen { discard(client, link) } else { client.pinned.ended() }
+    context.meter.answeredHere()
+    answer(
+      DueReply(
+        client: client.id, position: client.order.issue(), kind: .transactionEnd, isSilent: false,
+        releasedBytes: 0))
+    if let link { link.upstream.dedicatedLinks.releaseIfOver(client, link) }
+  }
+}

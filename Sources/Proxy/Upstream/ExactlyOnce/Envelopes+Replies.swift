@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+import DequeModule
+import Failover
+import RESP
+
+// Consuming the replies that an envelope adds.
+extension Envelopes {
+  private static let lineBytesMax = 256
+
+  /// Consumes the envelope's own lines, and returns the offset after them.
+  func readLines(_ link: Link, _ wire: Wire, _ bytes: UnsafeRawBufferPointer, from start: Int)
+    -> Int
+  {
+    var offset = start
+    while offset < bytes.count, link.wire === wire {
+      let (first, due) = (wire.line.first ?? bytes[offset], link.queue.answeredCount)
+      guard wire.envelope?.claimsLine(startingWith: first, due: due) == true else { break }
+      let end = bytes[offset...].firstIndex(of: UInt8(ascii: "\n")).map { $0 + 1 }
+      let part = bytes[offset..<(end ?? bytes.count)]
+      wire.line += UnsafeRawBufferPointer(
+        rebasing: part.prefix(Self.lineBytesMax - wire.line.count))
+      offset = part.endIndex
+      guard end != nil else { break }
+      let event = wire.line.withUnsafeBytes { wire.envelope?.receive($0) }
+      wire.line.removeAll(keepingCapacity: true)
+      if let event, let envelope = wire.envelope { handle(event, of: envelope, link, wire) }
+    }
+    return offset
+  }
+
+  /// Passes a reply to `deliver` as it would have been without the envelope.
+  func receive(
+    _ reply: UnsafeRawBufferPointer, _ link: Link, _ wire: Wire,
+    deliver: (UnsafeRawBufferPointer) -> Void
+  ) {
+    guard let envelope = wire.envelope, envelope.commands.contains(link.queue.answeredCount) else {
+      return deliver(reply)
+    }
+    guard !envelope.isAborted else {
+      wire.droppedCount += 1
+      return handle(.aborted, of: envelope, link, wire)
+    }
+    envelope.stamp.sender = nil
+    if envelope.isAppTransaction, link.isDiscarding {
+      // The stamp's result is discarded with the reply.
+      envelope.stamp.isTrusted = false
+      deliver(reply)
+    } else if envelope.isAppTransaction, let stripped = Envelope.withoutStamp(reply) {
+      if !stripped.isStamped { handle(.stampFailed, of: envelope, link, wire) }
+      stripped.reply.withUnsafeBytes(deliver)
+    } else {
+      deliver(reply)
+    }
+    if link.queue.answeredCount >= envelope.commands.upperBound { end(link, wire) }
+  }
+
+  private func handle(_ event: Envelope.Event, of envelope: Envelope, _ link: Link, _ wire: Wire) {
+    let stamp = envelope.stamp
+    if event != .aborted {
+      upstream.stampState.registries[stamp.database]?.discard(writer: stamp.writer)
+    }
+    switch event {
+    case .stampFailed: stamp.isTrusted = false
+    case .broken:
+      stamp.isTrusted = false
+      upstream.closeLink(link, event: .closed)
+    case .stampRefused:
+      // An app's transaction must not fail because of the stamp, so it restarts without one.
+      guard envelope.isAppTransaction, let exec = link.queue.entries.first,
+        clients[exec.client]?.pinned.mayPostpone(at: exec.position) == true
+      else { return }
+      link.queue.rewind(exec.byteCount)
+      upstream.closeLink(link, event: nil)
+    case .aborted:
+      guard envelope.isDemoted || wire.droppedCount == wire.plan.behind.count else { return }
+      link.queue.rewind(wire.plan.inside.byteCount + wire.plan.behind.byteCount)
+      // A demoted master is about to close the connection, which would lose the replies.
+      guard !envelope.isDemoted else { return upstream.closeLink(link, event: .readOnly) }
+      wire.refused = envelope.refused
+      link.wasFlushed = false
+      end(link, wire)
+    }
+  }
+
+  private func end(_ link: Link, _ wire: Wire) {
+    wire.envelope = nil
+    if link.wire === wire, link.queue.unsentBytes > 0 { context.outbox.queue(link) }
+  }
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+import DequeModule
+import Failover
+import RESP
+
+/// Wraps a link's writes in envelopes as they are sent, and unwraps their replies. The link's queue
+/// holds only the original commands.
+///
+/// No command is sent behind an unanswered envelope, so an aborted one can be sent again in order.
+struct Envelopes: UpstreamComponent {
+  /// One connection's state.
+  final class Wire {
+    var envelope: Envelope?
+    var plan = EnvelopePlan()
+    /// How many of the replies behind an aborted envelope were dropped.
+    var droppedCount = 0
+    /// Commands that aborted an envelope. They are sent without one, to get Redis' own error.
+    var refused: Set<UInt64> = []
+    /// Bytes that were taken from the queue, and that the connection has not accepted yet.
+    var output: ArraySlice<UInt8> = []
+    /// How many of the queue's next bytes need no envelope.
+    var bareByteCount = 0
+    /// The start of an incomplete line of the envelope's replies.
+    var line: [UInt8] = []
+
+    func stamp(of command: UInt64) -> Stamp? {
+      envelope?.commands.contains(command) == true ? envelope?.stamp : nil
+    }
+  }
+
+  let upstream: Upstream
+
+  /// Sends what may be sent now. Returns false if the connection has not accepted all of it.
+  @inline(never) func flush(_ link: Link, _ write: (UnsafeRawBufferPointer) -> Int) -> Bool {
+    let wire = link.wire ?? Wire()
+    link.wire = wire
+    while true {
+      if !wire.output.isEmpty {
+        wire.output.removeFirst(wire.output.withUnsafeBytes(write))
+        guard wire.output.isEmpty else { return false }
+        wire.output = []
+      }
+      wire.bareByteCount -= link.queue.takeUnsent(wire.bareByteCount, write)
+      guard wire.bareByteCount == 0 else { return false }
+      guard wire.envelope == nil, link.queue.unsentBytes > 0 else { return true }
+      wire.bareByteCount = link.queue.unsentBytes
+      guard configuration.isExactlyOnce else { continue }
+      if link.isShared { wrapWrites(link, wire) } else { stampTransaction(link, wire) }
+    }
+  }
+
+  private func wrapWrites(_ link: Link, _ wire: Wire) {
+    guard link.queue.mayHaveUnsentWrite else { return }
+    var (plan, first) = (EnvelopePlan(), UInt64?.none)
+    reader.forEachUnsent(link.queue) { entry, number, unsentBytes, arguments in
+      first = first ?? number
+      let isBare = unsentBytes < arguments.frame.count || wire.refused.contains(number)
+      return plan.add(
+        isBare ? .staysOutside : role(of: arguments, in: entry), byteCount: unsentBytes)
+    }
+    guard plan.inside.count > 0, let first else { return }
+    guard plan.before.byteCount <= EnvelopePlan.bytesMax else {
+      return wire.bareByteCount = plan.before.byteCount
+    }
+    guard let stamp = issueStamp(on: link) else { return }
+    let start = first + UInt64(plan.before.count)
+    wire.envelope = Envelope(stamp, around: start..<start + UInt64(plan.inside.count))
+    (wire.plan, wire.droppedCount) = (plan, 0)
+    take(plan.before.byteCount, from: link, adding: Envelope.opening + stamp.write, to: wire)
+    take(plan.inside.byteCount, from: link, adding: Envelope.closing, to: wire)
+    take(plan.behind.byteCount, from: link, adding: [], to: wire)
+  }
+
+  private func role(of command: RequestArguments, in entry: InFlightEntry) -> EnvelopePlan.Role {
+    if entry.kind == .barrier || entry.kind == .barrierMark { return .mayFollow }
+    // A module's command may block, or behave differently in a transaction.
+    guard entry.kind != .stamp, let index = table.find(command), table.facts(index).route == .pass
+    else { return .staysOutside }
+    guard table.facts(index).isWrite, entry.kind.isAppCommand, let client = clients[entry.client],
+      client.durability.isReplicated
+    else { return .mayJoin }
+    switch table.replayClass(of: index, arguments: command) {
+    case .once, .settling: return .needsStamp
+    // In a pipeline, an idempotent write's retry could be out of order with another write.
+    case .absolute: return client.order.outstanding > 1 ? .needsStamp : .mayJoin
+    case .read, .guarded: return .mayJoin
+    }
+  }
+
+  private func stampTransaction(_ link: Link, _ wire: Wire) {
+    guard let exec = link.queue.entries.last, exec.kind == .transactionEnd,
+      clients[exec.client]?.pinned.queuedCommands?.needsStamp == true,
+      exec.byteCount <= link.queue.unsentBytes, link.queue.unsentBytes <= EnvelopePlan.bytesMax,
+      let stamp = issueStamp(on: link)
+    else { return }
+    let isWhole =
+      link.queue.firstKind == .transactionBegin && link.queue.sentOffset == link.queue.firstOffset
+    wire.envelope = Envelope(
+      stamp, multi: isWhole ? link.queue.answeredCount : nil, exec: link.queue.countAtEnd - 1)
+    if isWhole { wire.output += Envelope.lead }
+    take(link.queue.unsentBytes - exec.byteCount, from: link, adding: stamp.write, to: wire)
+    take(exec.byteCount, from: link, adding: [], to: wire)
+  }
+
+  private func take(_ byteCount: Int, from link: Link, adding bytes: [UInt8], to wire: Wire) {
+    _ = link.queue.takeUnsent(byteCount) {
+      wire.output.append(contentsOf: $0)
+      return $0.count
+    }
+    wire.output += bytes
+    wire.bareByteCount = 0
+  }
+
+  /// Returns nil if no writer is registered, or if the connection could not be killed later.
+  private func issueStamp(on link: Link) -> Stamp? {
+    guard let runID = link.facts.runID, let clientID = link.facts.clientID else { return nil }
+    let stamp = upstream.stampState.registries[link.prepared.database]?.issue(for: link.slot)
+    stamp?.sender = (runID, clientID)
+    return stamp
+  }
+
+  /// Returns the state of a connection that is being closed.
+  func disconnect(_ link: Link) -> Wire? {
+    upstream.stampState.connectionLost(link.id)
+    if let stamp = link.wire?.envelope?.stamp, link.queue.replyCount > 0 {
+      upstream.stampState.registries[stamp.database]?.retireCounter(of: link.slot)
+    }
+    return link.wire.take()
+  }
+}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// A number that Redis stores atomically with some writes. Any later master has a prefix of this
+/// master's history, so its copy of the number shows whether it has those writes.
+///
+/// All stamps of a database are scores in one sorted set, with a member for each connection.
+final class Stamp {
+  enum Finding { case absent, present, unknown }
+
+  static let key = "holdfast:stamps"
+  static let lifetimeMilliseconds: Int64 = 600_000
+  static let refresh = [UInt8].command(["PEXPIRE", key, "\(lifetimeMilliseconds)"])
+
+  let database: Int
+  /// The member that proves that ``counter`` was not deleted (see ``StampRegistry``).
+  let writer: String
+  let counter: String
+  let number: Int64
+  /// The connection that could still execute the writes; nil once Redis has answered `EXEC`.
+  var sender: (runID: String, clientID: Int64)?
+  /// False if the writes may have run without the stamp.
+  var isTrusted = true
+  /// A finding holds for one master only, because a rollback can bring the writes back.
+  var lastFinding: (generation: UInt64, finding: Finding)?
+
+  init(database: Int, writer: String, counter: String, number: Int64) {
+    (self.database, self.writer, self.counter, self.number) = (database, writer, counter, number)
+  }
+
+  var write: [UInt8] { .command(["ZADD", Self.key, "\(number)", counter]) }
+  var read: [UInt8] { .command(["ZMSCORE", Self.key, writer, counter]) }
+
+  /// Interprets the reply to ``read``.
+  func finding(in reply: RESPValue?) -> Finding {
+    guard isTrusted, let scores = reply?.elements, scores.count == 2, scores[0].score != nil else {
+      return .unknown
+    }
+    if scores[1] == .null { return .absent }
+    return scores[1].score.map { $0 < Double(number) ? .absent : .present } ?? .unknown
+  }
+}
+
+extension RESPValue {
+  fileprivate var score: Double? {
+    if case .double(let score) = self { score } else { text.flatMap { Double($0) } }
+  }
+}

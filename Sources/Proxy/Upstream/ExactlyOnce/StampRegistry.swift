@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// Issues one worker's stamps for one database of one master.
+///
+/// A missing counter may have been evicted, flushed or pruned. The worker therefore first registers
+/// a writer: a random member that is added only once, with a lower score than all of its counters.
+/// While the writer exists, none of them was removed. A node has the writer only if it has
+/// replicated from this master.
+struct StampRegistry {
+  struct Writer {
+    let id: String
+    /// The last stamp. It starts at the time in microseconds, by which old members are pruned.
+    var number: Int64
+    /// How many connections of each link were lost with a stamp in flight.
+    fileprivate var lossCounts: [Int: Int] = [:]
+
+    init(id: String, wallMicroseconds: Int64) { (self.id, number) = (id, wallMicroseconds) }
+
+    var check: [UInt8] { .command(["ZMSCORE", Stamp.key, id]) }
+
+    /// Also fails if Redis refuses a command that stamps need later.
+    var registration: [[UInt8]] {
+      let oldest = number - Stamp.lifetimeMilliseconds * 1000
+      return [
+        .command(["MULTI"]), .command(["ZREMRANGEBYSCORE", Stamp.key, "-inf", "\(oldest)"]),
+        .command(["ZADD", Stamp.key, "\(number)", id]), Stamp.refresh, check,
+        .command(["EVAL_RO", "return 1", "0"]), .command(["EXEC"]),
+      ]
+    }
+  }
+
+  enum Task {
+    case register
+    case check(Writer)
+  }
+
+  private static let rotationMilliseconds = Stamp.lifetimeMilliseconds / 5
+  private static let busyCheckMilliseconds: Int64 = 100
+  private static let idleCheckMilliseconds: Int64 = 5000
+
+  let database: Int
+  private var current: Writer?
+  /// Registered one period early, so that the replicas have it before its first stamp.
+  private var next: Writer?
+  private var registerAt = Int64.min
+  private var checkedAt = Int64.min / 2
+  private var isUsedSinceCheck = false
+
+  init(database: Int) { self.database = database }
+
+  func dueTask(at now: Int64) -> Task? {
+    if now >= registerAt { return .register }
+    let interval = isUsedSinceCheck ? Self.busyCheckMilliseconds : Self.idleCheckMilliseconds
+    return now - checkedAt >= interval ? current.map(Task.check) : nil
+  }
+
+  mutating func registered(_ writer: Writer, at now: Int64) {
+    if current == nil { current = writer } else { (current, next) = (next ?? current, writer) }
+    (registerAt, checkedAt) = (now + Self.rotationMilliseconds, now)
+  }
+
+  mutating func refused(isTransient: Bool, at now: Int64) {
+    registerAt = now + (isTransient ? 50 : 1000)
+  }
+
+  mutating func checked(at now: Int64) { (checkedAt, isUsedSinceCheck) = (now, false) }
+
+  /// Stops issuing stamps until another writer is registered.
+  mutating func discard(writer id: String) {
+    if current?.id == id { self = Self(database: database) }
+  }
+
+  /// - Parameter link: The link's index. Successive connections share its counter.
+  mutating func issue(for link: Int) -> Stamp? {
+    current?.number += 1
+    guard let writer = current else { return nil }
+    isUsedSinceCheck = true
+    return Stamp(
+      database: database, writer: writer.id,
+      counter: "\(writer.id):\(link):\(writer.lossCounts[link] ?? 0)", number: writer.number)
+  }
+
+  /// A later stamp on the same counter would make the lost one look present.
+  mutating func retireCounter(of link: Int) { current?.lossCounts[link, default: 0] += 1 }
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// Registers writers on an upstream's master, and looks up stamps there.
+struct Stamps: UpstreamComponent {
+  struct State {
+    /// By database.
+    var registries: [Int: StampRegistry] = [:]
+    /// Whether any registration has succeeded, so that there is a key to hide.
+    fileprivate(set) var hasRegistered = false
+    fileprivate var isRefusalLogged = false
+    /// By the position of their entries.
+    fileprivate var requests: [UInt64: Request] = [:]
+    fileprivate var lastPosition: UInt64 = 0
+
+    mutating func connectionLost(_ link: LinkID) {
+      if !requests.isEmpty { requests = requests.filter { $0.value.link != link } }
+    }
+  }
+
+  fileprivate struct Request {
+    enum Purpose {
+      case register(StampRegistry.Writer)
+      case check(StampRegistry.Writer)
+      case lookUp(Stamp)
+    }
+
+    let purpose: Purpose
+    let link: LinkID
+    let database: Int
+    var replyCount: Int
+    var error: String?
+
+    var stamp: Stamp? { if case .lookUp(let stamp) = purpose { stamp } else { nil } }
+  }
+
+  let upstream: Upstream
+
+  /// Keeps a writer registered in the link's database.
+  func maintain(on link: Link) {
+    guard configuration.isExactlyOnce, isUsable(link), !upstream.isFenced,
+      configuration.durability != .async || upstream.held.replicatedClients > 0
+    else { return }
+    let database = link.prepared.database
+    let registry = upstream.stampState.registries[database] ?? StampRegistry(database: database)
+    guard let task = registry.dueTask(at: now),
+      !upstream.stampState.requests.values.contains(where: { $0.database == database })
+    else { return }
+    upstream.stampState.registries[database] = registry
+    switch task {
+    case .check(let writer): send([writer.check], .check(writer), on: link)
+    case .register:
+      let id = (0..<2).map { _ in String(context.host.random.next(), radix: 36) }.joined()
+      let writer = StampRegistry.Writer(
+        id: id, wallMicroseconds: context.host.wallClockMicroseconds())
+      send(writer.registration, .register(writer), on: link)
+    }
+  }
+
+  /// Whether the master has an attempt. Returns nil while that is being looked up.
+  func finding(of attempt: WriteAttempt) -> Stamp.Finding? {
+    guard let stamp = attempt.stamp else { return .unknown }
+    if let last = stamp.lastFinding, last.generation == upstream.view.generation {
+      return last.finding
+    }
+    guard !upstream.stampState.requests.values.contains(where: { $0.stamp === stamp }),
+      let link = upstream.pool.all.first(where: {
+        isUsable($0) && $0.prepared.database == stamp.database
+      })
+    else { return nil }
+    guard let runID = link.facts.runID else { return .unknown }
+    var commands = [stamp.read]
+    // The old connection could otherwise execute the writes after the lookup.
+    if let sender = stamp.sender, sender.runID == runID {
+      commands.insert(.command(["CLIENT", "KILL", "ID", "\(sender.clientID)"]), at: 0)
+    }
+    send(commands, .lookUp(stamp), on: link)
+    return nil
+  }
+
+  private func isUsable(_ link: Link) -> Bool {
+    link.isShared && link.isReady && !link.isForWrites && upstream.view.isServing
+      && link.generation == upstream.view.generation
+  }
+
+  private func send(_ commands: [[UInt8]], _ purpose: Request.Purpose, on link: Link) {
+    upstream.stampState.lastPosition += 1
+    let position = upstream.stampState.lastPosition
+    upstream.stampState.requests[position] = Request(
+      purpose: purpose, link: link.id, database: link.prepared.database, replyCount: commands.count)
+    for command in commands {
+      command.withUnsafeBytes { upstream.enqueue($0, .nobody, position, .stamp, on: link) }
+    }
+  }
+
+  func receive(_ due: DueReply, _ reply: UnsafeRawBufferPointer) {
+    guard var request = upstream.stampState.requests[due.position] else { return }
+    let value = RESPValue(reply: reply) ?? .error("ERR malformed reply")
+    for case .error(let text) in value.elements ?? [value] { request.error = request.error ?? text }
+    request.replyCount -= 1
+    upstream.stampState.requests[due.position] = request.replyCount > 0 ? request : nil
+    guard request.replyCount == 0 else { return }
+    switch request.purpose {
+    case .register(let writer): finishRegistration(of: writer, request)
+    case .check(let writer):
+      upstream.stampState.registries[request.database]?.checked(at: now)
+      guard value.elements == [.null] else { return }
+      upstream.stampState.registries[request.database]?.discard(writer: writer.id)
+    case .lookUp(let stamp):
+      let finding = request.error == nil ? stamp.finding(in: value) : .unknown
+      stamp.lastFinding = (upstream.view.generation, finding)
+      upstream.resumeRequests()
+    }
+  }
+
+  private func finishRegistration(of writer: StampRegistry.Writer, _ request: Request) {
+    guard let error = request.error else {
+      upstream.stampState.registries[request.database]?.registered(writer, at: now)
+      upstream.stampState.hasRegistered = true
+      upstream.stampState.isRefusalLogged = false
+      return
+    }
+    let isTransient = [UInt8].error(error).withUnsafeBytes(ServerReply.isTransient)
+    upstream.stampState.registries[request.database]?.refused(isTransient: isTransient, at: now)
+    guard !isTransient, !upstream.stampState.isRefusalLogged else { return }
+    upstream.stampState.isRefusalLogged = true
+    let text = "durability.exactlyOnce is suspended: \(error.prefix(200))"
+    context.note(.masterRefuses(text), about: Stamp.key)
+  }
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+
+/// A fake master that keeps every state that a replica could have.
+final class JournaledMaster: FakeCommands {
+  typealias Data = [Int: [String: String]]
+
+  private static let writes: Set = ["APPEND", "SET", "ZADD", "PEXPIRE"]
+
+  let server: FakeMaster
+  /// The error for all writes, and the commands that an ACL forbids.
+  var writeError: String?
+  var forbidden: Set<String> = []
+  /// Reports every stamp as absent, which amounts to blind retries.
+  var deniesStamps = false
+  private var journal: [Data] = []
+
+  init(number: Int, data: Data = [:]) {
+    server = FakeMaster(port: 7000 + number, runID: "run-\(number)")
+    server.store.values = data
+    server.checksArity = true
+    server.commands = self
+    server.fault = { [unowned self] line, _ in
+      if line.hasPrefix("WAIT") { journal = [] }
+      if journal.last != self.data { journal.append(self.data) }
+      return nil
+    }
+  }
+
+  var data: Data { server.store.values }
+
+  /// The states since the last `WAIT`. None is in the middle of a transaction.
+  var replicaStates: [Data] { journal + [data] }
+
+  func rejection(of command: [String]) -> String? {
+    let name = command == ["CLIENT", "REPLY", "SKIP"] ? "client|reply" : command[0].lowercased()
+    if forbidden.contains(name) { return "NOPERM no permissions to run the '\(name)' command" }
+    return Self.writes.contains(command[0]) ? writeError : nil
+  }
+
+  func execute(_ command: [String], on connection: FakeConnection) -> Bool {
+    guard deniesStamps, command[0] == "ZMSCORE", command.count == 4 else { return false }
+    connection.outbox.write(.array([.text("1"), .null]), connection.version)
+    return true
+  }
+}

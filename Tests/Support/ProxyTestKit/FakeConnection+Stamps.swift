@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+// The commands of `durability.exactlyOnce`.
+extension FakeConnection {
+  /// The database that stands in for the stamps' sorted set.
+  package static let stamps = -1
+
+  /// Returns false for any other command.
+  func executeForStamps(_ command: [String]) -> Bool {
+    guard command.dropFirst().first == "holdfast:stamps" || command == ["EVAL_RO", "return 1", "0"]
+    else { return false }
+    if command[0] == "ZADD" {
+      master.store.values[Self.stamps, default: [:]][command[3]] = command[2]
+      master.store.executed.append("")
+    }
+    let scores = command[2...].map {
+      master.store.values[Self.stamps]?[$0].map { RESPValue.text($0) } ?? .null
+    }
+    outbox.write(command[0] == "ZMSCORE" ? .array(scores) : .integer(1), version)
+    return true
+  }
+}
