@@ -76,7 +76,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.advance(200)
     #expect(
       words(rig.send(client, "SET b 1", "EXEC", "GET a", "GET b")) == [
-        "+QUEUED", "-EXECABORT", "nil", "nil",
+        "+QUEUED", "[+OK +OK]", "1", "1",
       ])
     #expect(rig.send(client, "MULTI", "SET a 2", "EXEC") == ["+OK", "+QUEUED", "[+OK]"])
     rig.expectNothingHeld()
@@ -93,7 +93,7 @@ private func words(_ replies: [String]) -> [String] {
     master.isFrozen = false
     rig.advance(200)
     #expect(client.replies() == ["+OK", "+QUEUED"])
-    #expect(words(rig.send(client, "EXEC")) == ["-EXECABORT"])
+    #expect(rig.send(client, "EXEC") == ["[+OK]"])
   }
 
   @Test(arguments: [false, true])
@@ -121,7 +121,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.send(client, "DISCARD") == ["+OK"])
   }
 
-  @Test func execThatNeverLeftExecutedNothing() {
+  @Test func anUnsentExecRestartsItsTransaction() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -129,7 +129,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.push(client, "EXEC")
     rig.cut(master)
     rig.advance(200)
-    #expect(words(client.replies()) == ["-EXECABORT"])
+    #expect(client.replies() == ["[:1]"])
   }
 
   @Test func watchSeesChanges() {
@@ -203,7 +203,7 @@ private func words(_ replies: [String]) -> [String] {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 1_000 }
     let client = rig.connect()
-    rig.send(client, "MULTI", "SET a 1")
+    rig.send(client, "MULTI", "INCR a")
     master.isHoldingReplies = true
     rig.push(client, "EXEC", "GET a")
     rig.pump()

@@ -9,7 +9,7 @@ import RESP
 struct Envelope {
   enum Event: Equatable {
     /// Redis refused to queue the stamp, so the transaction executes nothing.
-    case stampRefused
+    case stampRefused(isTransient: Bool)
     /// The commands ran without their stamp.
     case stampFailed
     /// Nothing was executed.
@@ -82,7 +82,8 @@ struct Envelope {
       return isStatus ? nil : .broken
     case .stampQueued:
       (step, isStampQueued) = (isAppTransaction ? .results : .queued(commands.lowerBound), isStatus)
-      return isStatus ? nil : isError ? .stampRefused : isAppTransaction ? .stampFailed : .broken
+      if isError { return .stampRefused(isTransient: ServerReply.isTransient(line)) }
+      return isStatus ? nil : isAppTransaction ? .stampFailed : .broken
     case .queued(let command):
       if isError { refused.insert(command) }
       step = command + 1 < commands.upperBound ? .queued(command + 1) : .header

@@ -56,7 +56,7 @@ extension Envelopes {
 
   private func handle(_ event: Envelope.Event, of envelope: Envelope, _ link: Link, _ wire: Wire) {
     let stamp = envelope.stamp
-    if event != .aborted {
+    if event != .aborted && event != .stampRefused(isTransient: true) || envelope.isDemoted {
       upstream.stampState.registries[stamp.database]?.discard(writer: stamp.writer)
     }
     switch event {
@@ -64,7 +64,11 @@ extension Envelopes {
     case .broken:
       stamp.isTrusted = false
       upstream.closeLink(link, event: .closed)
-    case .stampRefused:
+    case .stampRefused(let isTransient):
+      if isTransient, envelope.isAppTransaction {
+        upstream.report(link, .busy)
+        if upstream.dedicatedLinks.deferFirst(link, retryMilliseconds: now + 100) { return }
+      }
       // An app's transaction must not fail because of the stamp, so it restarts without one.
       guard envelope.isAppTransaction, let exec = link.queue.entries.first,
         clients[exec.client]?.pinned.mayPostpone(at: exec.position) == true
