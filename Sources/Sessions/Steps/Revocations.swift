@@ -167,10 +167,11 @@ struct RevocationRetry: Procedure {
     _ handles: Set<String>, of user: [UInt8], in scans: ArraySlice<IndexScan>
   ) -> SessionStep {
     guard let scan = scans.first else { return finish() }
-    let latest = revocation.attachedMillisecondsMax
+    let latest =
+      scan.index == keys.attached(toUser: user) ? revocation.attachedMillisecondsMax : .max
     return revoke(scan, of: user, reason: .denied) {
       handles.contains(IndexMember.handle(of: $0.member))
-        && ($0.attached == nil || $0.attachedMilliseconds <= latest)
+        && $0.attachedMilliseconds <= latest
     } then: { work, _ in
       work.revoke(handles, of: user, in: scans.dropFirst())
     }
