@@ -13,7 +13,7 @@ import RESP
 /// query is queued right behind the promotion. The master is gone, so no replication is delayed.
 struct ReplicaPause {
   /// A sentinel's ticks are 50 to 100 ms apart. Redis ends a pause at its own next tick.
-  private static let milliseconds = 220
+  private static let milliseconds = 260
 
   private let connections: [Task<RESPConnection?, Never>]
   private let timeoutMilliseconds: Int64
