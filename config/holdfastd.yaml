@@ -62,6 +62,8 @@ durability:
   #replicas: in-sync
   # Wait for stalled replicas as long as for a failover.
   #timeoutMilliseconds: 15000
+  # Retry the non-idempotent writes that a new master lacks. Not available on a cluster.
+  #exactlyOnce: true
 
 metrics:
   # Serve Prometheus metrics and the status page. Off by default.

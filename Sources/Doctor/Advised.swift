@@ -14,7 +14,9 @@ extension Doctor {
   static func nodeRules(for features: [Feature], in kind: DeploymentKind) -> String {
     let needs = (kind == .cluster ? Permission.cluster : []) + features.permissions(in: kind)
     // `userRules` allows these by their category.
-    let covered = ["EVAL", "EXISTS", "PEXPIRE", "PING", "PUBLISH", "SET"]
+    let covered =
+      ["EVAL", "EXISTS", "PEXPIRE", "PING", "PUBLISH", "SET"]
+      + Feature.exactlyOnce.permissions(in: kind).map(\.name)
     return rules(
       userRules, adding: needs.filter { !$0.isForSentinels && !covered.contains($0.name) })
   }

@@ -213,6 +213,8 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var dedicatedMax = 0
   /// Whether writes are acknowledged only once replicas have them.
   package var isDurabilityReplicated = false
+  /// `durability.exactlyOnce`.
+  package var isExactlyOnce = false
   /// Nil for asynchronous durability and for a fixed number of replicas.
   package var requiredReplicas: RequiredReplicas?
   /// Whether connections to Redis, and to sentinels, are encrypted.

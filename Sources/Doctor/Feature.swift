@@ -11,13 +11,13 @@ package enum DeploymentKind: Sendable {
 /// A part of the recommended setup. `holdfast init`, doctor, the demo and the example files all
 /// take its settings and permissions from here.
 package enum Feature: Sendable, CaseIterable {
-  case fastFailover, repointing, hostLoss, durability
+  case fastFailover, repointing, hostLoss, durability, exactlyOnce
 
   /// The features that the recommended setup has for this kind of deployment.
   package static func recommended(for kind: DeploymentKind) -> [Feature] {
     switch kind {
     case .sentinel: allCases
-    case .cluster: allCases.filter { $0 != .repointing }
+    case .cluster: allCases.filter { $0 != .repointing && $0 != .exactlyOnce }
     case .single: []
     }
   }
@@ -25,8 +25,7 @@ package enum Feature: Sendable, CaseIterable {
   /// The settings that turn it on.
   package var settings: [(key: String, value: String)] {
     switch self {
-    case .fastFailover: [(key, "true")]
-    case .repointing: [(key, "true")]
+    case .fastFailover, .repointing, .exactlyOnce: [(key, "true")]
     // Once lost hosts are replaced quickly, a long silence means that the process hangs.
     case .hostLoss:
       [(key, "\(HostLossTiming.recommendedMilliseconds)"), ("failover.slowReads", "fail")]
@@ -46,6 +45,16 @@ package enum Feature: Sendable, CaseIterable {
     case .repointing: "failover.repointReplicas"
     case .hostLoss: "failover.hostLossMilliseconds"
     case .durability: "durability.mode"
+    case .exactlyOnce: "durability.exactlyOnce"
+    }
+  }
+
+  /// The feature without which it has no effect.
+  package var prerequisite: Feature? {
+    switch self {
+    case .hostLoss: .fastFailover
+    case .exactlyOnce: .durability
+    case .fastFailover, .repointing, .durability: nil
     }
   }
 
@@ -55,6 +64,7 @@ package enum Feature: Sendable, CaseIterable {
       "EXISTS", [MasterTracker.maintenanceKey], pattern: "~\(MasterTracker.maintenanceKey)")
     switch (self, kind) {
     case (.durability, _): return Self.barrier(in: kind)
+    case (.exactlyOnce, _): return kind == .cluster ? [] : Self.stamping
     case (_, .single), (.repointing, .cluster): return []
     case (.fastFailover, .sentinel):
       // A master's name cannot contain spaces.
@@ -70,6 +80,17 @@ package enum Feature: Sendable, CaseIterable {
         Permission("CLIENT KILL", ["TYPE", "invalid"]),
       ] + Self.barrier(in: kind)
     }
+  }
+
+  private static var stamping: [Permission] {
+    let key = "holdfast:stamps"
+    let keyed = [
+      ("ZADD", ["invalid", "m"]), ("ZMSCORE", ["m"]), ("ZREMRANGEBYSCORE", ["invalid", "0"]),
+      ("PEXPIRE", ["invalid"]),
+    ]
+    return keyed.map { Permission($0, [key] + $1, pattern: "~\(key)") } + [
+      Permission("EVAL_RO", ["return 1", "0"]), Permission("CLIENT REPLY", ["invalid"]),
+    ]
   }
 
   /// The commands that confirm writes. Without them, replies to writes are held until they fail.
@@ -109,6 +130,7 @@ extension DeploymentFacts {
       case .repointing: repointsReplicas
       case .hostLoss: usesFastFailover && hostLossMilliseconds > 0
       case .durability: isDurabilityReplicated
+      case .exactlyOnce: isDurabilityReplicated && isExactlyOnce
       }
     }
   }

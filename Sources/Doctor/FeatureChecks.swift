@@ -49,6 +49,7 @@ extension Doctor {
       case .repointing: ("repoint-denied", "Replicas wait for Sentinel to reconfigure them.")
       case .hostLoss: ("host-loss-denied", "A lost host waits for the servers' timeout.")
       case .durability: ("durability-denied", "No write can be confirmed.")
+      case .exactlyOnce: ("exactly-once-denied", "Writes in flight can return UNCERTAIN.")
       }
     let barrier = Feature.barrier(in: facts.kind)
     let lacksBarrier = deniedPermissions.contains { barrier.contains($0.permission) }

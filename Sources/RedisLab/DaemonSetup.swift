@@ -14,8 +14,9 @@ package struct DaemonSetup: Sendable {
 
   /// The settings as `key=value`. As in `holdfast init`, durability needs two replicas.
   package func settings(for kind: DeploymentKind, replicas: Int) -> [String] {
-    Feature.recommended(for: kind)
-      .filter { !declined.contains($0) && ($0 != .durability || replicas >= 2) }
+    let omitted = declined.union(replicas < 2 ? [.durability] : [])
+    return Feature.recommended(for: kind)
+      .filter { !omitted.contains($0) && $0.prerequisite.map(omitted.contains) != true }
       .flatMap(\.settings).map { "\($0.key)=\($0.value)" }
   }
 

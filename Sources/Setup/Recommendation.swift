@@ -28,7 +28,7 @@ package struct Recommendation {
     let wanted = request.wantedFeatures(for: surveyed.kind)
     choices = Feature.recommended(for: surveyed.kind).map { feature in
       guard wanted.contains(feature) else {
-        let cause = request.declined.contains(feature) ? feature : .fastFailover
+        let cause = request.declined.contains(feature) ? feature : feature.prerequisite ?? feature
         return Choice(feature: feature, isOn: false, text: "\(feature.title): \(cause.option).")
       }
       guard let obstacle = Self.obstacle(to: feature, surveyed) else {
@@ -45,6 +45,7 @@ package struct Recommendation {
     facts.hostLossMilliseconds =
       features.contains(.hostLoss) ? HostLossTiming.recommendedMilliseconds : 0
     facts.isDurabilityReplicated = features.contains(.durability)
+    facts.isExactlyOnce = features.contains(.exactlyOnce)
 
     let timeoutWarning = Self.timeoutWarning(facts)
     warnings = Self.serverWarnings(facts) + [timeoutWarning].compactMap { $0 }
@@ -61,6 +62,12 @@ package struct Recommendation {
   /// granted. It is left off if it would make writes fail.
   private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
     if feature == .durability, let obstacle = facts.inSyncObstacle { return obstacle }
+    if feature == .exactlyOnce {
+      if obstacle(to: .durability, facts) != nil { return "it needs in-sync durability" }
+      if facts.nodes.contains(where: { $0.info["redis_version"]?.hasPrefix("6.") == true }) {
+        return "it needs Redis 7.0 or later"
+      }
+    }
     let deniedPermissions = facts.deniedPermissions(of: feature)
     let absent =
       deniedPermissions.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
@@ -118,7 +125,7 @@ extension SetupRequest {
   /// The recommended features, without those that the options turn off.
   func wantedFeatures(for kind: DeploymentKind) -> [Feature] {
     Feature.recommended(for: kind).filter {
-      !declined.contains($0) && !($0 == .hostLoss && declined.contains(.fastFailover))
+      !declined.contains($0) && $0.prerequisite.map(declined.contains) != true
     }
   }
 }
@@ -130,6 +137,7 @@ extension Feature {
     case .repointing: "Repointing"
     case .hostLoss: "Host loss detection"
     case .durability: "In-sync durability"
+    case .exactlyOnce: "Exactly-once mode"
     }
   }
 
@@ -140,6 +148,7 @@ extension Feature {
     case .repointing: "--no-repoint-replicas"
     case .hostLoss: "--no-host-loss"
     case .durability: "--no-durability"
+    case .exactlyOnce: "--no-exactly-once"
     }
   }
 
@@ -156,6 +165,9 @@ extension Feature {
     case .durability:
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."
+    case .exactlyOnce:
+      "retries the counters, pushes, scripts and transactions that a failover interrupts. Cost: "
+        + "more CPU for those writes, and the key holdfast:stamps."
     }
   }
 }

@@ -177,6 +177,14 @@ struct DoctorTests {
       }
     ),
     (
+      "exactly-once-denied", .warning,
+      {
+        $0.nodes[1].deniedPermissions = Feature.exactlyOnce.permissions(in: .sentinel).map {
+          .init($0, .command)
+        }
+      }
+    ),
+    (
       "durability-denied", .critical,
       { $0.nodes[1].deniedPermissions = Feature.barrier(in: .sentinel).map { .init($0, .command) } }
     ),

@@ -20,6 +20,7 @@ extension DeploymentFacts {
     facts.repointsReplicas = true
     facts.hostLossMilliseconds = 600
     facts.isDurabilityReplicated = true
+    facts.isExactlyOnce = true
     facts.allowedNetworks = ["127.0.0.0/8", "10.0.0.0/8"]
     facts.sentinels = (1...3).map { index in
       var sentinel = server("10.0.1.\(index)", 26379, "sentinel")

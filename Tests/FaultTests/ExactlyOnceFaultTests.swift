@@ -5,7 +5,6 @@ import TestSupport
 import Testing
 
 @Suite(.faultTest) struct ExactlyOnceFaultTests {
-  private static let exactlyOnce = setting("durability.exactlyOnce=true")
   private static let key = "holdfast:stamps"
 
   private static func awaitRegistration(on redis: LabClient) async throws {
@@ -30,7 +29,7 @@ import Testing
     async throws
   {
     let options = TopologyOptions { $0.relayed = true }
-    try await withLab(options, arguments: Self.exactlyOnce + setting("pool.shards=1")) {
+    try await withLab(options, arguments: setting("pool.shards=1")) {
       lab, daemon in
       let master = try await lab.masterAgreed(with: daemon)
       let redis = try await LabClient.connect(master.endpoint)
@@ -57,7 +56,7 @@ import Testing
   }
 
   @Test func stampsAreHiddenAndDoNotBlockPopsAtMaxmemory() async throws {
-    try await withLab(arguments: Self.exactlyOnce) { lab, daemon in
+    try await withLab { lab, daemon in
       let redis = try await LabClient.connect(lab.masterAgreed(with: daemon).endpoint)
       let app = try await daemon.connect()
       try await Self.awaitRegistration(on: redis)

@@ -81,6 +81,7 @@ struct RecommendedSetupTests {
           mode: replicated
           replicas: in-sync
           timeoutMilliseconds: 15000
+          exactlyOnce: true
 
         """
       #expect(user.folder.read("holdfastd.yaml").hasSuffix(settings))

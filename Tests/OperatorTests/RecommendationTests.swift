@@ -42,7 +42,7 @@ struct RecommendationTests {
     #expect(result.choices.allSatisfy { $0.text.contains("Cost: ") && $0.text.contains("--no-") })
   }
 
-  @Test(arguments: 0..<16) func theDaemonAcceptsEveryCombinationOfOptions(bits: Int) throws {
+  @Test(arguments: 0..<32) func theDaemonAcceptsEveryCombinationOfOptions(bits: Int) throws {
     let declined = Set(Feature.allCases.enumerated().filter { bits >> $0.0 & 1 == 1 }.map(\.1))
     var request = SetupRequest(addresses: ["a", "b"])
     request.master = "m"
@@ -57,10 +57,14 @@ struct RecommendationTests {
       settings.hostLossMilliseconds
         == (declined.isDisjoint(with: [.fastFailover, .hostLoss]) ? 600 : 0))
     #expect(settings.durability.isInSync != declined.contains(.durability))
+    #expect(
+      settings.durability.exactlyOnce == declined.isDisjoint(with: [.durability, .exactlyOnce]))
   }
 
   @Test func aFeatureThatWouldStopWritesStaysOff() throws {
-    #expect(recommend { $0.nodes[2].failure = "refused" }.features == Feature.allCases.dropLast())
+    #expect(recommend { $0.nodes[2].failure = "refused" }.features == Feature.allCases.dropLast(2))
+    #expect(
+      !recommend { $0.nodes[1].info["redis_version"] = "6.2.14" }.features.contains(.exactlyOnce))
     let channel = try deniedPermission("PUBLISH", .keyOrChannel)
     let result = recommend { $0.nodes[1].deniedPermissions = [channel] }
     #expect(result.features == [.fastFailover, .repointing])
@@ -79,7 +83,7 @@ struct RecommendationTests {
       try deniedPermission("REPLICAOF", .absent), try deniedPermission("EXISTS", .absent)
     )
     let result = recommend { $0.nodes[0].deniedPermissions = [replicaOf, exists] }
-    #expect(result.features == [.durability] && result.serverCommands.isEmpty)
+    #expect(result.features == [.durability, .exactlyOnce] && result.serverCommands.isEmpty)
   }
 
   @Test(arguments: [("30000", true), ("2000", true), ("10000", false)])

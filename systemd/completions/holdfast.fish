@@ -24,7 +24,7 @@ function __holdfast_parse_tokens -S
         __holdfast_parse_subcommand 0 'socket=' 'password-file=' 'version' 'h/help'
         switch $unparsed_tokens[1]
         case 'init'
-            __holdfast_parse_subcommand -r 1 'sentinels=+' 'redis=' 'master=' 'output=' 'listen=' 'force' 'no-fast-failover' 'no-repoint-replicas' 'no-host-loss' 'no-durability' 'redis-password-file=' 'redis-username=' 'sentinel-password-file=' 'sentinel-username=' 'tls' 'tls-ca-file=' 'tls-cert-file=' 'tls-key-file=' 'tls-server-name=' 'version' 'h/help'
+            __holdfast_parse_subcommand -r 1 'sentinels=+' 'redis=' 'master=' 'output=' 'listen=' 'force' 'no-fast-failover' 'no-repoint-replicas' 'no-host-loss' 'no-durability' 'no-exactly-once' 'redis-password-file=' 'redis-username=' 'sentinel-password-file=' 'sentinel-username=' 'tls' 'tls-ca-file=' 'tls-cert-file=' 'tls-key-file=' 'tls-server-name=' 'version' 'h/help'
         case 'config'
             __holdfast_parse_subcommand 0 'version' 'h/help'
             switch $unparsed_tokens[1]
@@ -186,6 +186,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-repoint-replicas' -l 'no-repoint-replicas' -d 'Leave it to Sentinel to point replicas at a new master.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-host-loss' -l 'no-host-loss' -d 'Leave a lost host to the servers\' timeout.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-durability' -l 'no-durability' -d 'Acknowledge writes before the replicas have them.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-exactly-once' -l 'no-exactly-once' -d 'Reply UNCERTAIN to non-idempotent writes that a failover interrupts.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" redis-password-file' -l 'redis-password-file' -d 'A file with Redis\' password.' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" redis-username' -l 'redis-username' -d 'The ACL user for Redis.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" sentinel-password-file' -l 'sentinel-password-file' -d 'A file with the sentinels\' password.' -rF

@@ -102,6 +102,7 @@ _holdfast_init() {
         '--no-repoint-replicas[Leave it to Sentinel to point replicas at a new master.]'
         '--no-host-loss[Leave a lost host to the servers'\'' timeout.]'
         '--no-durability[Acknowledge writes before the replicas have them.]'
+        '--no-exactly-once[Reply UNCERTAIN to non-idempotent writes that a failover interrupts.]'
         '--redis-password-file[A file with Redis'\'' password.]:path:_files'
         '--redis-username[The ACL user for Redis.]:name:'
         '--sentinel-password-file[A file with the sentinels'\'' password.]:path:_files'

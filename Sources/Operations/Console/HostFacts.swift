@@ -19,6 +19,7 @@ extension DeploymentFacts {
     usesFastFailover = settings.fastFailover != .never
     repointsReplicas = settings.repointsReplicas
     hostLossMilliseconds = settings.hostLossMilliseconds
+    isExactlyOnce = settings.durability.exactlyOnce
     isDurabilityReplicated = settings.durability.mode == .replicated
     if isDurabilityReplicated, settings.durability.replicas == nil {
       requiredReplicas =

@@ -61,6 +61,8 @@ struct Init: AsyncParsableCommand {
     var noRepointReplicas = false
     @Flag(help: "Leave a lost host to the servers' timeout.") var noHostLoss = false
     @Flag(help: "Acknowledge writes before the replicas have them.") var noDurability = false
+    @Flag(help: "Reply UNCERTAIN to non-idempotent writes that a failover interrupts.")
+    var noExactlyOnce = false
   }
 
   @Argument(
@@ -132,6 +134,7 @@ struct Init: AsyncParsableCommand {
     if features.noRepointReplicas { request.declined.insert(.repointing) }
     if features.noHostLoss { request.declined.insert(.hostLoss) }
     if features.noDurability { request.declined.insert(.durability) }
+    if features.noExactlyOnce { request.declined.insert(.exactlyOnce) }
     return request
   }
 

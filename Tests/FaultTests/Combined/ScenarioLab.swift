@@ -93,6 +93,7 @@ extension Scenario.Settings {
     var arguments = setting(
       "failover.waitMilliseconds=\(waitMilliseconds)", "failover.fastFailover=\(usesFastFailover)",
       "failover.repointReplicas=\(repointsReplicas)",
+      "durability.exactlyOnce=\(isExactlyOnce)",
       "failover.slowReads=\(retriesSlowReads ? "retry" : "fail")",
       "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
     if durability != .async {

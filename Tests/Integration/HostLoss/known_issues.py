@@ -13,20 +13,12 @@ class KnownIssue:
     intermittent: tuple[str, ...] = ()
 
 
-def _sentinel(*events: str) -> tuple[str, ...]:
-    return tuple(f"sentinel: {event}" for event in events)
-
-
 def _cluster(*events: str) -> tuple[str, ...]:
     return tuple(f"cluster: {event}" for event in events)
 
 
-def _both(*events: str) -> tuple[str, ...]:
-    return _sentinel(*events) + _cluster(*events)
-
-
 KNOWN_ISSUES = (
-    KnownIssue("Writes are still sent to a master that is shutting down.",
-               _both("clean stop", "clean restart", "reboot", "rolling reboot")
-               + _both("clean restart, ACLs") + _cluster("failover and stop"), intermittent=("UNCERTAIN",)),
+    KnownIssue("A cluster has no exactly-once writes, so those in flight at an unguarded shutdown are uncertain.",
+               _cluster("clean stop", "clean restart", "clean restart, ACLs", "reboot", "rolling reboot",
+                        "failover and stop"), intermittent=("UNCERTAIN",)),
 )

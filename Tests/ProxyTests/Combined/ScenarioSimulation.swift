@@ -181,6 +181,7 @@ extension ProxyConfiguration {
   fileprivate mutating func apply(_ settings: Scenario.Settings) {
     waitMilliseconds = settings.waitMilliseconds
     sparesMax = 2
+    isExactlyOnce = settings.isExactlyOnce
     retriesSlowReads = settings.retriesSlowReads
     hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     let timeout = settings.durabilityTimeoutMilliseconds

@@ -15,7 +15,7 @@ final class SimulatedRedis: FakeCommands {
   /// `min-replicas-max-lag`.
   private static let lagMillisecondsMax: Int64 = 10_000
   private static let writes: Set<String> = [
-    "SET", "APPEND", "EXPIRE", "RPUSH", "LPOP", "BLPOP", "FCALL", "INCR", "ZREM",
+    "SET", "APPEND", "EXPIRE", "RPUSH", "LPOP", "BLPOP", "FCALL", "INCR", "ZREM", "ZADD",
   ]
   private static let allowedWhileLoading: Set<String> = [
     "HELLO", "INFO", "ROLE", "CLIENT", "CONFIG", "SELECT", "RESET", "MULTI", "EXEC", "DISCARD",

@@ -48,6 +48,12 @@ extension ScenarioRun {
       return (isDisturbed || !situation.hasMaster || settings.needsReplica && lacksReplica)
         && mayGiveUp
     case "UNCERTAIN":
+      // Exactly-once writes resolve whatever a routine event kept from taking effect.
+      if scenario.isRoutine, scenario.mode == .sentinel, settings.durability != .async,
+        wasRetryable(exchange)
+      {
+        return false
+      }
       return isDisturbed && mayGiveUp || mayLoseReplies && !exchange.kind.isIdempotent
     case "UNREPLICATED":
       let countsDeadNode = settings.durability == .allReplicas && situation.hasDeadNode
@@ -73,6 +79,13 @@ extension ScenarioRun {
         && (situation.mayBreakConnections || isDisturbed && hasTimedOut(exchange))
     default: return false
     }
+  }
+
+  /// Whether a write took no effect, and no later command of its pipeline forbids a retry.
+  private func wasRetryable(_ exchange: AppExchange) -> Bool {
+    [.append, .transaction].contains(exchange.kind)
+      && data[exchange.command.key]?.contains(exchange.command.token) == false
+      && !laterCommands(exchange).contains { $0.kind == .publish || $0.kind.isScript }
   }
 
   /// A cluster's node counts as down only once the others have flagged it, after the node timeout.

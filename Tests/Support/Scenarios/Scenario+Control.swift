@@ -24,7 +24,7 @@ extension Scenario {
       let event: Event =
         switch feature {
         case .fastFailover, .repointing: .crash
-        case .hostLoss: .hostLoss
+        case .hostLoss, .exactlyOnce: .hostLoss
         case .durability: .crashDuringLag
         }
       // Replicated writes wait for Sentinel's announcement, which hides what repointing saves.
@@ -38,6 +38,7 @@ extension Scenario {
       switch feature {
       case .fastFailover, .hostLoss: .longPause
       case .durability: .lostWrite
+      case .exactlyOnce: .forbiddenError
       case .repointing: nil
       }
     }

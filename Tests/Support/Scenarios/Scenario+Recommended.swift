@@ -27,6 +27,7 @@ extension Scenario.Settings {
     case (Feature.fastFailover.key, "true", _): usesFastFailover = true
     case (Feature.repointing.key, "true", _): repointsReplicas = true
     case (Feature.hostLoss.key, _, let limit?): hostLossMilliseconds = limit
+    case (Feature.exactlyOnce.key, "true", _): isExactlyOnce = true
     case ("failover.slowReads", "fail", _): retriesSlowReads = false
     case (Feature.durability.key, "replicated", _): durability = .allReplicas
     case ("durability.replicas", "in-sync", _) where durability != .async:

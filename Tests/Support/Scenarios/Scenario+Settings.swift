@@ -43,6 +43,7 @@ extension Scenario {
     package internal(set) var usesFastFailover = false
     /// Above 0, this also turns on the write lease.
     package internal(set) var retriesSlowReads = true
+    package internal(set) var isExactlyOnce = false
     package internal(set) var hostLossMilliseconds: Int64 = 0
     package internal(set) var repointsReplicas = false
 

@@ -11,6 +11,9 @@ final class CannedMaster {
   /// Whether the connection has carried more than its handshake.
   private(set) var hasServedKeys = false
   private let bodyBytes: Int
+  private var skipsReply = false
+  /// The results of an open transaction.
+  private var queued: [[UInt8]]?
   private var last: (inputBytes: Int, replies: [UInt8]) = (0, [])
 
   /// All the fields that Redis 7.0 sends, because parsing them is part of a durable write's cost.
@@ -43,16 +46,31 @@ final class CannedMaster {
       let arguments = scanner.arguments.map {
         String(decoding: input[(offset + $0.start)..<(offset + $0.end)], as: UTF8.self)
       }
-      let data = dataReply(to: arguments)
-      hasServedKeys = hasServedKeys || data != nil
-      replies += data ?? handshakeReply(to: arguments)
+      replies += reply(to: arguments)
       offset += command.byteCount
     }
     last = (input.count, replies)
     return replies
   }
 
-  /// Returns nil for a command of the handshake.
+  private func reply(to arguments: [String]) -> [UInt8] {
+    defer { skipsReply = arguments == ["CLIENT", "REPLY", "SKIP"] }
+    if skipsReply || arguments.last == "SKIP" { return [] }
+    if arguments == ["EXEC"], let results = queued.take() {
+      return Array("*\(results.count)\r\n".utf8) + results.joined()
+    }
+    let data = dataReply(to: arguments)
+    hasServedKeys = hasServedKeys || data != nil
+    let result = data ?? handshakeReply(to: arguments)
+    guard queued == nil else {
+      queued?.append(result)
+      return Array("+QUEUED\r\n".utf8)
+    }
+    if arguments == ["MULTI"] { queued = [] }
+    return result
+  }
+
+  /// Returns nil for a command of the handshake, and for a stamp.
   private func dataReply(to arguments: [String]) -> [UInt8]? {
     var reply: [UInt8] = []
     switch arguments.first {
@@ -95,6 +113,7 @@ final class CannedMaster {
       reply.writeArrayHeader(4)
       for word in ["id", "7", "role", "master"] { reply.writeBulk(word) }
     case ["INFO", "server"]: reply.writeBulk("redis_version:7.0.15\r\nrun_id:\(runID)\r\n")
+    case ["ZADD", "holdfast:stamps"]: reply.writeInteger(0)
     default: reply.writeSimple("OK")
     }
     return reply

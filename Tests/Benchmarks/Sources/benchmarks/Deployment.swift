@@ -58,6 +58,8 @@ struct Deployment {
         break  // Only the control plane uses these.
       case (Feature.hostLoss.key, let limit):
         configuration.hostLoss = Int64(limit).flatMap { HostLossTiming(limitMilliseconds: $0) }
+      case (Feature.exactlyOnce.key, "true"):
+        configuration.isExactlyOnce = true
       case ("failover.slowReads", "fail"):
         configuration.retriesSlowReads = false
       case (Feature.durability.key, "replicated"):
