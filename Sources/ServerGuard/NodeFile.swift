@@ -69,6 +69,22 @@ struct NodeFile: Sendable {
     try write("\nreplicaof \(master.host) \(master.port)\n", at: nil, adding: "replicaof")
   }
 
+  /// Turns each `replicaof` into a comment. After an appended `replicaof no one`, Redis would still
+  /// try to connect.
+  func removeReplicaOf() throws {
+    for line in try Self.bytes(of: path).split(separator: UInt8(ascii: "\n")) {
+      let name = String(decoding: line, as: UTF8.self).split(whereSeparator: \.isWhitespace).first
+      guard ["replicaof", "slaveof"].contains(name?.lowercased()) else { continue }
+      try write(
+        "#" + String(repeating: " ", count: line.count - 1), at: line.startIndex,
+        adding: "the master role")
+    }
+    guard try NodeFile(path: path).isReplica else { return }
+    throw GuardError(
+      "The sentinels name this node as the master. Remove replicaof from the files that \(path) includes."
+    )
+  }
+
   /// Sets or renews the ``GuardMark``.
   func mark(at unixSeconds: UInt32) throws {
     let mark = GuardMark.text(at: unixSeconds)

@@ -22,6 +22,7 @@ struct SentinelGuard: GuardedTopology {
     switch survey.startVerdict(isConfiguredAsReplica: file.isReplica, isOwn: file.isOwn, reports) {
     case .startAsReplica: return .done("Starting as a replica.")
     case .startAsMaster:
+      if file.isReplica { try file.removeReplicaOf() }
       return .done("Starting as the master, because no known replica has outlived it.")
     case .wait(let reason): return .waiting(reason)
     case .follow(let master):

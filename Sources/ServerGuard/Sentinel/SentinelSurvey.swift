@@ -60,6 +60,11 @@ struct SentinelSurvey {
     if isConfiguredAsReplica, master.map(isOwn) != true { return .startAsReplica }
     guard let master else { return .wait(whyNoMajority ?? "the sentinels disagree on the master") }
     guard isOwn(master) else {
+      // Each would wait for the other, until Sentinel might promote this node's older data.
+      if nodes[master]?.identity.master.map(isOwn) == true {
+        return .wait(
+          "the sentinels name \(master), which has replicaof for this node; restart that node")
+      }
       if nodes[master]?.identity.isMaster == true || replicas.contains(where: isOwn) {
         return .follow(master)
       }
@@ -73,7 +78,9 @@ struct SentinelSurvey {
     if let reason = nodes.whyMasterMustWait(for: replicas.filter { !isOwn($0) }) {
       return .wait(reason)
     }
-    return isConfiguredAsReplica ? .startAsReplica : .startAsMaster
+    // Without a failover, the sentinels' files may have been reset, rather than the node's.
+    let wasPromoted = polls.contains { $0.record?.configEpoch ?? 0 > 0 }
+    return isConfiguredAsReplica && !wasPromoted ? .startAsReplica : .startAsMaster
   }
 
   /// Why a switchover has to wait for the sentinels.

@@ -29,7 +29,7 @@ import Testing
     for (number, master) in named.enumerated() {
       let address = NodeAddress(host: "10.0.1.\(number)", port: 26379)
       answers.values[address] = SentinelPoll(
-        address: address, id: "\(number)", record: MasterRecord(configEpoch: UInt64(master)),
+        address: address, id: "\(number)", record: MasterRecord(configEpoch: UInt64(master + 1)),
         master: Self.nodes[master],
         replicas: (0..<3).filter { $0 != master }.map { ReplicaRecord(address: Self.nodes[$0]) })
     }
@@ -44,11 +44,18 @@ import Testing
     let reports = reports(first, second)
     let isCold = first == .restarted && second == .restarted
     #expect(verdict(named: [0, 0], reports) == (isCold ? .startAsMaster : nil))
+    #expect(verdict(named: [0, 0], reports, isReplica: true) == (isCold ? .startAsMaster : nil))
     #expect(verdict(named: [0, 1, 1], reports) == .follow(Self.nodes[1]))
     for undecided in [[], [0], [1], [0, 1], [0, 0, 1]] {
       #expect(verdict(named: undecided, reports) == nil)
       #expect(verdict(named: undecided, reports, isReplica: true) == .startAsReplica)
     }
+  }
+
+  @Test func aNodeDoesNotFollowItsOwnReplica() {
+    var reports = reports(.restarted, .restarted)
+    reports.values[Self.nodes[1]]?.identity.master = Self.nodes[0]
+    #expect(verdict(named: [1, 1], reports) == nil)
   }
 
   /// Node 0 is the master of nodes 1 and 2. Nodes 3 and 4 are the other masters.
