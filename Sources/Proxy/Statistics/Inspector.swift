@@ -101,7 +101,7 @@ struct Inspector: WorkerComponent {
         && filter.fits(
           uid: client.peer?.uid ?? .max, number: client.number,
           isSubscribed: !client.pinned.subscriptions.isEmpty)
-    }.map { clientLine($0) }.joined()
+    }.sorted { $0.number < $1.number }.map { clientLine($0) }.joined()
   }
 
   var clientViews: [ConnectionView] {
