@@ -81,6 +81,9 @@ struct Timeline {
         " (p50 \(report.duration("wait-p50-ms")), p99 \(report.duration("wait-p99-ms")), "
         + "max \(report.duration("wait-max-ms")))"
     }
+    if report.number("resolved") + report.number("unresolved") > 0 {
+      requests += ", \(report.text("resolved")) resolved, \(report.text("unresolved")) unresolved"
+    }
     var errors = OwnErrors.counts(report)
     if report.number("closed") > 0 {
       errors.append("\(report.counted("closed", "blocked connection")) closed")
