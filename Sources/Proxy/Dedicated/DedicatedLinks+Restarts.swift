@@ -66,7 +66,7 @@ extension DedicatedLinks {
 }
 
 extension DedicatedCommands {
-  /// Handles the `EXEC` of a restarted transaction that may have run. Returns nil if it may be sent,
+  /// Handles `EXEC` in a restarted transaction that may have run. Returns nil if it may be sent,
   /// and for any other command.
   func judgeEarlierAttempt(
     _ client: Client, _ index: CommandIndex?, _ frame: UnsafeRawBufferPointer

@@ -66,7 +66,9 @@ extension Worker {
   ) {
     switch link.phase {
     case .ready:
-      if let wire = link.wire, !frame.isPush { return unwrap(link, wire, frame, reply) }
+      if let wire = link.wire, wire.envelope != nil, !frame.isPush {
+        return unwrap(link, wire, frame, reply)
+      }
       if link.isDiscarding { deliverTooLarge(link) } else { deliver(link, upstream, frame, reply) }
     // A late message for the connection's previous client is not a reply.
     case .handshake(let handshake):

@@ -4,7 +4,7 @@ import ProxyTestKit
 import TestSupport
 import Testing
 
-/// The rule: a write is sent again only with proof that the current master lacks it.
+/// The rule: a write is retried only with proof that the current master lacks it.
 @Suite struct ExactlyOnceTests {
   private static var seeds: [UInt64] {
     TestRun.seeds(1...(TestRun.isFull ? 60 : 20), exploring: 2000)

@@ -6,7 +6,7 @@ import RESP
 /// Wraps a link's writes in envelopes as they are sent, and unwraps their replies. The link's queue
 /// holds only the original commands.
 ///
-/// No command is sent behind an unanswered envelope, so an aborted one can be sent again in order.
+/// No command is sent behind an unanswered envelope, so an aborted one can be retried in order.
 struct Envelopes: UpstreamComponent {
   /// One connection's state.
   final class Wire {
@@ -74,7 +74,8 @@ struct Envelopes: UpstreamComponent {
   private func role(of command: RequestArguments, in entry: InFlightEntry) -> EnvelopePlan.Role {
     if entry.kind == .barrier || entry.kind == .barrierMark { return .mayFollow }
     // A module's command may block, or behave differently in a transaction.
-    guard entry.kind != .stamp, let index = table.find(command), table.facts(index).route == .pass
+    guard entry.kind != .stamp, let index = table.find(command),
+      case .pass = table.facts(index).route
     else { return .staysOutside }
     guard table.facts(index).isWrite, entry.kind.isAppCommand, let client = clients[entry.client],
       client.durability.isReplicated

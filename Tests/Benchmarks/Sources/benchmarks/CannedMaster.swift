@@ -4,7 +4,7 @@ import RESP
 
 /// One connection to a master on which every key and session exists, and whose replicas never lag.
 ///
-/// A benchmark sends the same commands in each iteration. The last replies are therefore reused for
+/// A benchmark sends the same commands in each iteration. Earlier replies are therefore reused for
 /// input of the same length, which keeps the master's own work out of the measurement.
 final class CannedMaster {
   let runID: String
@@ -14,7 +14,7 @@ final class CannedMaster {
   private var skipsReply = false
   /// The results of an open transaction.
   private var queued: [[UInt8]]?
-  private var last: (inputBytes: Int, replies: [UInt8]) = (0, [])
+  private var repliesByInputLength: [Int: [UInt8]] = [:]
 
   /// All the fields that Redis 7.0 sends, because parsing them is part of a durable write's cost.
   private static let replicationInfo: String = {
@@ -38,7 +38,7 @@ final class CannedMaster {
 
   /// - Parameter input: Whole commands.
   func replies(to input: UnsafeRawBufferPointer) throws -> [UInt8] {
-    if hasServedKeys, input.count == last.inputBytes { return last.replies }
+    if let known = repliesByInputLength[input.count] { return known }
     var replies: [UInt8] = []
     var scanner = RequestScanner(limits: ScanLimits())
     var offset = 0
@@ -49,7 +49,7 @@ final class CannedMaster {
       replies += reply(to: arguments)
       offset += command.byteCount
     }
-    last = (input.count, replies)
+    if hasServedKeys { repliesByInputLength[input.count] = replies }
     return replies
   }
 
