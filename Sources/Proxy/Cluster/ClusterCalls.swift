@@ -136,7 +136,7 @@ final class ClusterCalls: WorkerComponent {
   ) -> Planned {
     var planned = Planned(target: target, call: call)
     // A key that seems to be gone may be hidden, and only its index entry lets a logout find it.
-    if run.usedHalfOpenSlot, call.removesIndexEntries {
+    if run.usedHalfOpenSlot || run.revocation?.isRestored == true, call.removesIndexEntries {
       planned.reply = Array("*1\r\n$2\r\nOK\r\n".utf8)
     }
     switch keys.role(of: call, key: key) {

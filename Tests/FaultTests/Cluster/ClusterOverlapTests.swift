@@ -50,7 +50,16 @@ struct ClusterOverlapTests {
         #expect(try await app.elements("SESSION.\(logout)").last?.text == "pending", "\(logout)")
       }
       if restart != .never { await rig.daemon.kill() }
-      if restart == .beforeRepair { try await rig.daemon.restart(isGraceful: false) }
+      if restart == .beforeRepair {
+        // Only the target reveals the half-open slots, so the saved logouts run without knowing.
+        target.freeze()
+        defer { target.thaw() }
+        try await source.replica.query(["CONFIG", "RESETSTAT"])
+        try await rig.daemon.restart(isGraceful: false)
+        try await eventually("an attempt of the saved logouts") {
+          try await source.replica.info("commandstats")["cmdstat_wait"] != nil
+        }
+      }
       // A node that is importing a slot does not learn of its owner's failover.
       for slot in slots {
         try await target.query(["CLUSTER", "SETSLOT", "\(slot)", "NODE", owner])
