@@ -5,7 +5,7 @@ import Scenarios
 
 // What the daemon's monitor sends for the tracker, and what the servers answer.
 extension ModelDeployment {
-  /// The monitor pauses replicas for 220 ms, and Redis ends a pause at its next tick.
+  /// The monitor pauses replicas for 260 ms, and Redis ends a pause at its next tick.
   private static let replicaPauseMilliseconds: ClosedRange<Int64> = 260...360
 
   func probe(_ address: NodeAddress) {
