@@ -21,7 +21,7 @@ import Testing
     #expect(NodeAddress.parse(text) == nil)
   }
 
-  @Test func flagsAreReadByWord() {
+  @Test func parsesCommaSeparatedFlags() {
     #expect(InstanceFlags.parse("master,s_down,unknown,o_down").isDown)
     #expect(!InstanceFlags.parse("slave,promoted").isDown)
     #expect(

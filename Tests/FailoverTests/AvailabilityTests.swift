@@ -3,7 +3,7 @@ import Failover
 import Testing
 
 @Suite struct AvailabilityTests {
-  @Test func timesWithoutAMasterAndFencedTimesAddUp() {
+  @Test func accumulatesTimeWithoutMasterAndTimeFenced() {
     func view(_ state: MasterView.State, isFenced: Bool = false) -> MasterView {
       MasterView(
         generation: 1, address: nil, runID: nil, state: state,

@@ -22,7 +22,7 @@ import Testing
     return driver
   }
 
-  @Test func itIsFollowedAtTheLeadersWord() {
+  @Test func switchesOnceLeaderReportsPromotion() {
     var driver = Self.handedOver()
     driver.pass(500) { $0.poll(1, names: Self.a, flags: Self.flags, state: "wait_promotion") }
     #expect(driver.view.generation == 1, "commands under way would be cut off")
@@ -39,7 +39,7 @@ import Testing
   }
 
   /// The others name the old master for half a minute, which is none any more.
-  @Test func withoutItsLeaderTheNodesWordIsEnough() {
+  @Test func switchesOnNodeRolesIfLeaderIsLost() {
     var driver = Self.handedOver()
     #expect(driver.view.generation == 1)
     driver.lose(1)

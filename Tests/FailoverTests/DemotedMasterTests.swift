@@ -24,7 +24,7 @@ struct DemotedMasterTests {
 
   /// Redis also changes the id when it creates or frees its backlog, or a demotion is canceled.
   @Test(arguments: [(String(repeating: "0", count: 40), Int64(-1)), ("history-1", 1001)])
-  func aNewReplicationIDAloneIsNoLoss(secondID: String, secondOffset: Int64) {
+  func newReplicationIDByItselfIsNotDataLoss(secondID: String, secondOffset: Int64) {
     #expect(Self.timelines(secondID: secondID, secondOffset: secondOffset) == [])
   }
 }

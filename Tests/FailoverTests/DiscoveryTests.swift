@@ -58,7 +58,7 @@ import Testing
     #expect(driver.watched == Driver.sentinels)
   }
 
-  @Test func masterThatIsSpelledInTwoWaysIsOne() {
+  @Test func hostNameAndIPOfMasterCountAsOneNode() {
     let name = NodeAddress(host: "redis1.example", port: 6379)
     var driver = Driver()
     driver.nodes[name] = .master("run-a")
@@ -75,7 +75,7 @@ import Testing
 
   /// The one that leads the failover has another `announce-hostnames` than the others.
   @Test(arguments: [false, true])
-  func failoverOfAMasterThatIsSpelledInTwoWaysFences(isPolled: Bool) {
+  func failoverUnderMastersOtherNameRaisesFence(isPolled: Bool) {
     let name = NodeAddress(host: "redis1.example", port: 6379)
     var driver = Driver.withReplicas()
     driver.poll(1, names: name, runID: "run-a")
@@ -119,7 +119,7 @@ import Testing
   }
 
   /// The address of the master in use was the former master's when the sentinel asked last.
-  @Test func aFailoverOfTheAddressInUseFencesWhateverRunIDWasKnownOfIt() {
+  @Test func failoverOfCurrentAddressFencesDespiteStaleRunID() {
     var driver = Driver.withReplicas()
     driver.change(Driver.a, to: .replica("run-a"))
     driver.nodes[Driver.b] = .master("run-b")
@@ -152,7 +152,7 @@ import Testing
     #expect(Array(driver.watched.prefix(3)) == Driver.sentinels)
   }
 
-  @Test func lossAndReturnOfASentinelAreSaidOnce() {
+  @Test func sentinelLossAndReturnAreLoggedOnce() {
     var driver = Driver.settled()
     driver.lose(2)
     driver.lose(2)
@@ -163,7 +163,7 @@ import Testing
     #expect(driver.notes.filter { $0 == .sentinelBack(Driver.sentinels[1]) }.count == 1)
   }
 
-  @Test func refusedCredentialsAtASentinelAreSaidOnce() {
+  @Test func sentinelAuthenticationFailureIsLoggedOnce() {
     var driver = Driver.settled()
     for _ in 0..<3 {
       driver.send(.sentinelFailed(Driver.sentinels[0], .authentication("WRONGPASS")))
@@ -216,7 +216,7 @@ import Testing
     #expect(driver.pace != .stable)
   }
 
-  @Test func switchIsProbedAtOnceAndFollowedByTheFirstPoll() {
+  @Test func announcedMasterIsProbedImmediatelyAndUsedAfterFirstPoll() {
     var driver = Driver.settled()
     driver.nodes[Driver.a] = .down
     driver.nodes[Driver.b] = .master("run-b")
@@ -242,7 +242,7 @@ import Testing
     ("+odown", String(repeating: "x ", count: 2000)),
   ]
 
-  @Test(arguments: noise) func othersEventsAndMalformedOnesAreIgnored(
+  @Test(arguments: noise) func ignoresUnrelatedAndMalformedEvents(
     name: String, payload: String
   ) {
     var driver = Driver.settled()
@@ -279,7 +279,7 @@ import Testing
   }
 
   /// Sentinels are shared by many hosts, and say by themselves what happens.
-  @Test func sentinelsAreAskedSeldomWhileAllIsWell() {
+  @Test func pollsRarelyWhileHealthy() {
     var driver = Driver.withReplicas()
     driver.pass(5000, each: Self.answer)
     driver.polls = []
@@ -292,7 +292,7 @@ import Testing
   }
 
   /// One whose events are not heard is asked instead while something goes on.
-  @Test func whoIsNotHeardIsAskedOften() {
+  @Test func pollsUnsubscribedSentinelMoreOften() {
     var driver = Driver.withReplicas()
     driver.pass(5000, each: Self.answer)
     driver.send(.subscriptionLost(Driver.sentinels[0]))
@@ -303,7 +303,7 @@ import Testing
     #expect((1...3).contains(driver.polls.count { $0.sentinel == Driver.sentinels[1] }))
   }
 
-  @Test func whoDoesNotAnswerIsAskedLessAndLess() {
+  @Test func backsOffFromUnresponsiveSentinel() {
     var driver = Driver.withReplicas()
     driver.pass(5000, each: Self.answer)
     driver.polls = []
@@ -330,7 +330,7 @@ import Testing
 
   /// A service's address stands for all sentinels: polls reach one of them, the subscription
   /// another.
-  @Test func eachSentinelBehindOneAddressIsHeardAtItsOwn() {
+  @Test func subscribesDirectlyToSentinelsBehindSharedAddress() {
     let service = NodeAddress(host: "sentinels", port: 26379)
     let own = (1...3).map { PeerSentinel(address: Driver.sentinels[$0 - 1], id: "id-\($0)") }
     let replicas = [ReplicaRecord(address: Driver.b)]
@@ -372,7 +372,7 @@ import Testing
   }
 
   /// Else people are told for twenty seconds that a dead replica can be promoted.
-  @Test func aReplicaThatIsMissedIsLookedAtAtOnce() {
+  @Test func replicaDownEventRefreshesListsImmediately() {
     var driver = Driver.withReplicas()
     driver.pass(4000)
     for number in 1...3 { driver.poll(number, names: Driver.a, replicas: []) }
@@ -381,7 +381,7 @@ import Testing
     #expect(driver.polls.contains { $0.sentinel == Driver.sentinels[0] && $0.withLists })
   }
 
-  @Test func paceCalmsDown() {
+  @Test func pollingSlowsOnceStable() {
     var driver = Driver.settled()
     #expect(driver.pace == .urgent)
     driver.pass(4000)

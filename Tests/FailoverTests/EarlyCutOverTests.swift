@@ -31,7 +31,7 @@ import Testing
   }
 
   @Test(arguments: modes)
-  func theSettingDecides(_ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)) {
+  func earlyCutOverFollowsSetting(_ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)) {
     let driver = Self.promoted(row.mode, isPlanned: row.isPlanned)
     #expect((driver.view.address == Self.b) == row.isEarly)
     guard row.isEarly else {
@@ -46,7 +46,9 @@ import Testing
 
   /// The leader may die before it has told another sentinel.
   @Test(arguments: modes.filter { !$0.isEarly })
-  func elseTheLeadersWordIsNotEnough(_ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)) {
+  func withoutEarlyCutOverWaitsForMajority(
+    _ row: (mode: EarlyCutOver, isPlanned: Bool, isEarly: Bool)
+  ) {
     var driver = Self.promoted(row.mode, isPlanned: row.isPlanned)
     let flags: InstanceFlags =
       row.isPlanned ? [.failoverInProgress, .forcedFailover] : .failoverInProgress
@@ -58,7 +60,7 @@ import Testing
     #expect(driver.view.state == .serving(isProvisional: false))
   }
 
-  @Test func itIsTakenWithinAFewMilliseconds() {
+  @Test func usesPromotedReplicaWithinMilliseconds() {
     var driver = Driver.planned(selecting: true)
     driver.pass(100, tick: 5)
     #expect(driver.view.generation == 1)
@@ -73,7 +75,9 @@ import Testing
   }
 
   /// The promotion closes the connection, also a moment after a question.
-  @Test(arguments: [0, 5, 15, 30]) func itIsTakenWithoutATick(afterMilliseconds: Int64) {
+  @Test(arguments: [0, 5, 15, 30]) func usesPromotedReplicaWithoutWaitingForTick(
+    afterMilliseconds: Int64
+  ) {
     var driver = Driver.planned(selecting: true)
     driver.now += afterMilliseconds
     driver.change(Self.b, to: .promoted())
@@ -167,7 +171,7 @@ import Testing
     #expect(driver.view.generation == 1, "\(row.why)")
   }
 
-  @Test func anAnswerFromBeforeTheSelectionIsNoEvidence() {
+  @Test func ignoresProbeSentBeforeSelection() {
     var driver = Driver.planned()
     driver.now += 1
     // The question before the selection goes out, and is answered after it.
@@ -188,7 +192,7 @@ import Testing
     #expect(driver.view.generation == 1, "asked at \(asked)")
   }
 
-  @Test func anUnreachableReplicaIsAskedOn() {
+  @Test func keepsProbingUnreachableReplica() {
     var driver = Driver.planned(selecting: true)
     driver.nodes[Self.b] = .down
     driver.pass(100, tick: 5)
@@ -199,7 +203,7 @@ import Testing
 
   // MARK: While no sentinel names it
 
-  @Test func sentinelsThatStillNameTheOldOneAreNoReasonToGoBack() {
+  @Test func staleSentinelReportsCauseNoRollback() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.notes = []
@@ -217,7 +221,7 @@ import Testing
     #expect(disagreements.isEmpty)
   }
 
-  @Test(arguments: [true, false]) func aHigherEpochConfirmsIt(isInTime: Bool) {
+  @Test(arguments: [true, false]) func majorityWithHigherEpochConfirmsCutOver(isInTime: Bool) {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.pass(isInTime ? 1000 : 4000) { $0.leading() }
@@ -238,7 +242,7 @@ import Testing
   /// The others may never hear of what the leader has announced: all that was written since the
   /// promotion is lost then.
   @Test(arguments: [0, 500, 1000, 1100])
-  func theLeadersWordGivesNoMoreTime(afterMilliseconds: Int64) {
+  func leaderReportDoesNotExtendConfirmationTimeout(afterMilliseconds: Int64) {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     let adopted = driver.now
@@ -253,7 +257,7 @@ import Testing
     #expect((1100...1200).contains((fence?.sinceMilliseconds ?? .max) - adopted))
   }
 
-  @Test func unconfirmedItTakesNoWritesAfterAWhile() {
+  @Test func unconfirmedMasterIsFencedAfterTimeout() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     let adopted = driver.now
@@ -268,7 +272,7 @@ import Testing
     #expect(driver.pace == .urgent)
   }
 
-  @Test func anotherNodeByAHigherEpochIsFollowed() {
+  @Test func followsAnotherNodeWithHigherEpoch() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.nodes[Self.c] = .master("run-c")
@@ -278,7 +282,7 @@ import Testing
     #expect(driver.notes.contains(.generationAbandoned(2, Self.b)))
   }
 
-  @Test func theOldOneByAHigherEpochIsFollowed() {
+  @Test func returnsToOldMasterWithHigherEpoch() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.poll(2, names: Self.a, epoch: 3)
@@ -289,7 +293,7 @@ import Testing
     #expect(driver.view.generation == 3)
   }
 
-  @Test func itIsLeftWhenItIsNoMasterAnyMore() {
+  @Test func stopsUsingPromotedNodeOnceDemoted() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.change(Self.b, to: .replica("run-b"))
@@ -298,7 +302,7 @@ import Testing
     #expect(driver.view.address == Self.b, "the old one is not used: nothing is decided")
   }
 
-  @Test func aRestartOfItIsNotFollowedOnASentinelsWordAboutTheOldOne() {
+  @Test func restartedPromotedNodeIsUnusedUntilSentinelReportsIt() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.nodes[Self.b] = .master("run-b2")

@@ -6,7 +6,7 @@ import Testing
 @Suite struct EpochRulesTests {
   typealias Driver = TrackerDriver
 
-  @Test func agreedMasterIsServedOnceItSaysSo() {
+  @Test func agreedMasterIsUsedOnceItReportsMasterRole() {
     var driver = Driver()
     #expect(driver.watched == Driver.sentinels)
     #expect(driver.view.isWaiting)
@@ -41,7 +41,7 @@ import Testing
   }
 
   /// This process starts in the middle of a failover, and the old master wakes up.
-  @Test func whoIsBeingReplacedIsNotAdoptedAtTheStart() {
+  @Test func masterBeingReplacedIsNotAdoptedAtStartup() {
     var driver = Driver()
     driver.nodes[Driver.a] = .frozen
     driver.nodes[Driver.b] = .master("run-b")
@@ -66,7 +66,7 @@ import Testing
   }
 
   /// The configuration changed between the two questions of one poll.
-  @Test func aNewAddressByTheOldEpochIsNotFollowed() {
+  @Test func ignoresNewAddressWithOldEpoch() {
     var driver = Driver.settled()
     driver.nodes[Driver.b] = .master("run-b")
     driver.poll(1, names: Driver.b, epoch: 1)
@@ -171,7 +171,7 @@ import Testing
     #expect(driver.view.generation == 1)
   }
 
-  @Test func resetOfAMajorityIsBelievedAfterThreeSecondsAndTwoPolls() {
+  @Test func acceptsMajorityEpochResetAfterThreeSecondsAndTwoPolls() {
     var driver = Driver.settled()
     driver.pollAll(names: Driver.a, epoch: 5)
     driver.nodes[Driver.b] = .master("run-b")
@@ -183,7 +183,7 @@ import Testing
     #expect(driver.tracker.status.configEpoch == 0)
   }
 
-  @Test func resetIsNotBelievedWhileOneReportsOurs() {
+  @Test func ignoresEpochResetWhileOneSentinelReportsCurrentMaster() {
     var driver = Driver.settled()
     driver.pollAll(names: Driver.a, epoch: 5)
     driver.nodes[Driver.b] = .master("run-b")
@@ -195,21 +195,21 @@ import Testing
     #expect(driver.view.address == Driver.a)
   }
 
-  @Test func resetNeedsRoleMaster() {
+  @Test func epochResetRequiresMasterRole() {
     var driver = Driver.settled()
     driver.pollAll(names: Driver.a, epoch: 5)
     driver.pass(5000) { $0.pollAll(names: Driver.b, epoch: 0) }
     #expect(driver.view.address == Driver.a)
   }
 
-  @Test func higherEpochForTheSameNodeIsNoNewGeneration() {
+  @Test func higherEpochForSameNodeKeepsGeneration() {
     var driver = Driver.settled()
     driver.pollAll(names: Driver.a, epoch: 7)
     #expect(driver.view.generation == 1)
     #expect(driver.tracker.status.configEpoch == 7)
   }
 
-  @Test func thereAndBackIsThreeGenerations() {
+  @Test func failbackStartsThirdGeneration() {
     var driver = Driver.settled()
     driver.nodes[Driver.a] = .replica("run-a")
     driver.nodes[Driver.b] = .master("run-b")
@@ -222,7 +222,7 @@ import Testing
   }
 
   /// A leader that slept told the others of its promotion, which they had taken back.
-  @Test func aNamedReplicaOfTheMasterInUseStopsNobody() {
+  @Test func keepsServingIfSentinelsReportReplicaOfCurrentMaster() {
     var driver = Driver.withReplicas()
     driver.pass(1000) { $0.pollAll(names: Driver.b, epoch: 2) }
     #expect(driver.isServing && driver.view.address == Driver.a)

@@ -48,7 +48,7 @@ import Testing
   /// The sentinel may refresh either record before it selects, so the complete replica's record
   /// must also beat the lagging replica's real offset.
   @Test(arguments: [(900, 900), (900, 950), (950, 900), (1200, 1100)] as [(UInt64, UInt64)])
-  func aLaggingReplicaThatMayWinPreventsIt(recorded: (UInt64, UInt64)) {
+  func laggingReplicaThatMayWinPreventsFastFailover(recorded: (UInt64, UInt64)) {
     #expect(!Self.isFailoverRequested(offsets: (1500, 1200)) { _ in Self.records(recorded) })
   }
 
@@ -92,7 +92,7 @@ import Testing
 
   /// By the time Sentinel acted on its own, it could have reconnected or discovered the replica.
   @Test(arguments: 1...3, [false, true])
-  func aCompleteReplicaThatOneSentinelWouldSkipPreventsIt(sentinel: Int, isListed: Bool) {
+  func upToDateReplicaThatOneSentinelWouldSkipPreventsFastFailover(sentinel: Int, isListed: Bool) {
     let isRequested = Self.isFailoverRequested(offsets: (1500, 1200)) { number in
       var records = Self.records((1500, 1200))
       if number == sentinel { records[0].flags = .disconnected }
@@ -116,7 +116,7 @@ import Testing
   }
 
   /// That sentinel would see a master again after the promotion, and demote it.
-  @Test func aFormerMasterThatASentinelHasNotSeenAsAReplicaPreventsIt() {
+  @Test func formerMasterStillListedAsMasterPreventsFastFailover() {
     let isRequested = Self.isFailoverRequested(offsets: (1500, 1500)) { number in
       var records = Self.records((1500, 1500))
       records[0].isReportedAsMaster = number == 3

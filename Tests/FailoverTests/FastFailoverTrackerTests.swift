@@ -115,7 +115,7 @@ import Testing
     ),
   ]
 
-  @Test(arguments: cases.indices) func onlyACertainDeathHastens(index: Int) {
+  @Test(arguments: cases.indices) func requiresProvablyDeadMaster(index: Int) {
     let row = Self.cases[index]
     var driver = Self.serving()
     driver.nodes[Self.a] = .dead
@@ -127,7 +127,7 @@ import Testing
     #expect(driver.commanded.count == (row.isTold ? 1 : 0), "\(row.what)")
   }
 
-  @Test func itTakesThreeRefusalsAndAFifthOfASecond() {
+  @Test func requestsFailoverAfterAbout200MillisecondsOfRefusals() {
     var driver = Self.serving()
     driver.nodes[Self.a] = .dead
     driver.report(.closed)
@@ -143,7 +143,7 @@ import Testing
   }
 
   /// Redis hung, and is killed just before Sentinel takes it for down: two might lead at once.
-  @Test func whoWasSilentForLongBeforeIsLeftToSentinel() {
+  @Test func longUnresponsiveMasterIsLeftToSentinel() {
     var driver = Self.serving()
     driver.nodes[Self.a] = .frozen
     driver.pass(3500)
@@ -179,7 +179,7 @@ import Testing
   }
 
   /// The sentinels name it, and none says yet that it was told to replace it.
-  @Test func whoIsBackWhileAFailoverMayBeginIsNotUsed() {
+  @Test func restartedMasterIsUnusedWhileFailoverRequestIsPending() {
     var driver = Self.serving()
     driver.nodes[Self.a] = .dead
     driver.report(.closed)
@@ -192,7 +192,7 @@ import Testing
     #expect(driver.view.runID == "run-a2", "no failover began")
   }
 
-  @Test(arguments: [1000, 2500]) func whoIsSoonReplacedAnywayIsLeftToSentinel(
+  @Test(arguments: [1000, 2500]) func shortDownAfterLeavesFailoverToSentinel(
     downAfterMilliseconds: Int64
   ) {
     var driver = Self.serving()
@@ -203,7 +203,7 @@ import Testing
     #expect(driver.commanded.isEmpty, "two sentinels might lead at once")
   }
 
-  @Test func neverMeansNever() {
+  @Test func requestsNoFailoverWhenDisabled() {
     var driver = Self.serving(.never)
     driver.nodes[Self.a] = .dead
     driver.report(.closed)
@@ -211,7 +211,7 @@ import Testing
     #expect(driver.commanded.isEmpty)
   }
 
-  @Test func theNextSentinelIsToldLater() {
+  @Test func fallsBackToNextSentinelAfterDelay() {
     var driver = Self.serving()
     driver.lose(1)
     driver.nodes[Self.a] = .dead

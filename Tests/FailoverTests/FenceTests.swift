@@ -43,7 +43,9 @@ import Testing
   ]
 
   @Test(arguments: beginnings)
-  func begins(_ row: (name: String, payload: String, isDown: Bool, isFenced: Bool)) {
+  func failoverEventsRaiseFence(
+    _ row: (name: String, payload: String, isDown: Bool, isFenced: Bool)
+  ) {
     var driver = Driver.withReplicas()
     if row.isDown { driver.announce(1, "+odown", Self.aboutA) }
     driver.announce(1, row.name, row.payload)
@@ -71,14 +73,14 @@ import Testing
   ]
 
   @Test(arguments: polled)
-  func aPollMayBeTheFirstToTell(_ row: (flags: InstanceFlags, state: String?, isFenced: Bool)) {
+  func pollRaisesFenceWithoutEvent(_ row: (flags: InstanceFlags, state: String?, isFenced: Bool)) {
     var driver = Driver.withReplicas()
     driver.poll(2, names: Self.a, flags: row.flags, state: row.state)
     #expect((driver.view.fence != nil) == row.isFenced)
   }
 
   @Test(arguments: ["reconf_slaves", "update_config"])
-  func aLeaderThatNamesThePromotedOneFencesTheOldUntilItIsVerified(state: String) {
+  func oldMasterIsFencedUntilPromotedNodeIsVerified(state: String) {
     var driver = Driver.withReplicas()
     driver.nodes[Self.b] = .frozen
     driver.poll(2, names: Self.b, epoch: 2, flags: .failoverInProgress, state: state)
@@ -106,7 +108,7 @@ import Testing
     #expect(driver.view.fence != nil)
   }
 
-  @Test func anUnknownSentinelRaisesNothing() {
+  @Test func unknownSentinelRaisesNoFence() {
     var driver = Driver.withReplicas()
     driver.send(
       .announced(
@@ -115,7 +117,7 @@ import Testing
     #expect(driver.view.fence == nil)
   }
 
-  @Test func eachFenceHasItsNumberAndIsNotedOnce() {
+  @Test func fencesAreNumberedAndLoggedOnce() {
     var driver = Driver.planned()
     driver.announce(1, "+elected-leader", Self.aboutA)
     driver.announce(1, "+failover-state-select-slave", Self.aboutA)
@@ -130,7 +132,7 @@ import Testing
     #expect(driver.fenceNotes == ["raised 1", "lifted 1", "raised 2"])
   }
 
-  @Test func shardsHearOfItBeforeTheLog() {
+  @Test func fenceIsPublishedBeforeItIsLogged() {
     var driver = Driver.withReplicas()
     driver.now += 1
     let actions = driver.tracker.handle(
@@ -147,7 +149,7 @@ import Testing
   // MARK: While it stands
 
   /// Many hosts ask the same few nodes and sentinels.
-  @Test func nodesAndLeaderAreAskedOftenThenLess() {
+  @Test func probesAndPollsSlowDownDuringFence() {
     var driver = Driver.planned(selecting: true)
     (driver.probes, driver.polls) = ([], [])
     driver.pass(100, tick: 5)
@@ -164,7 +166,7 @@ import Testing
   }
 
   /// Sentinel has a node close its connections as it promotes it.
-  @Test func aClosedConnectionIsSeenAtOnce() {
+  @Test func closedConnectionRevealsPromotionImmediately() {
     var driver = Driver.planned(selecting: true)
     driver.pass(500, tick: 10)
     driver.nodes[Self.b] = .promoted()
@@ -204,7 +206,7 @@ import Testing
     .replica("run-b"), .down, .frozen, .busy,
   ]
 
-  @Test(arguments: strangers.indices) func nothingIsCoveredByAnotherHistory(index: Int) {
+  @Test(arguments: strangers.indices) func replicaWithDifferentHistoryCoversNoReplies(index: Int) {
     var driver = Driver.planned()
     driver.nodes[Self.b] = Self.strangers[index]
     driver.select()
@@ -258,14 +260,14 @@ import Testing
     ("-odown", aboutA), ("+failover-end-for-timeout", aboutA),
   ]
 
-  @Test(arguments: finalWords) func noAnnouncementLiftsIt(name: String, payload: String) {
+  @Test(arguments: finalWords) func noAnnouncementLiftsFence(name: String, payload: String) {
     var driver = Driver.planned(selecting: true)
     driver.announce(1, name, payload)
     driver.pass(1000)
     #expect(driver.view.fence != nil)
   }
 
-  @Test func anAnswerToAnOlderQuestionDoesNotLiftIt() {
+  @Test func replyToEarlierPollDoesNotLiftFence() {
     var driver = Driver.planned()
     driver.idle()
     driver.pass(30, tick: 5)
@@ -275,7 +277,7 @@ import Testing
     #expect(driver.view.fence == nil)
   }
 
-  @Test func anotherSentinelsAnswersDoNotLiftIt() {
+  @Test func repliesFromNonLeadersDoNotLiftFence() {
     var driver = Driver.planned()
     driver.pass(2000) {
       $0.poll(2, names: Self.a)
@@ -284,7 +286,7 @@ import Testing
     #expect(driver.view.fence != nil)
   }
 
-  @Test func aLostLeaderIsWaitedForAndThenTheNodesDecide() {
+  @Test func fenceLiftsAfterTimeoutIfLeaderIsLost() {
     var driver = Driver.planned(selecting: true)
     let began = driver.now
     driver.lose(1)
@@ -297,7 +299,7 @@ import Testing
   }
 
   /// A leader that is started again knows nothing of what it had begun.
-  @Test func aPromotionThatWentWithItsLeaderHoldsNobodyUp() {
+  @Test func fenceLiftsIfRestartedLeaderForgotPromotion() {
     var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
     driver.promoteB()
     driver.lose(1)
@@ -326,7 +328,8 @@ import Testing
     ("of the new epoch", { $0.poll(3, names: FenceTests.b, epoch: 2) }),
   ]
 
-  @Test(arguments: unforgotten.indices) func unlessASentinelMayCompleteIt(index: Int) {
+  @Test(arguments: unforgotten.indices) func fenceStaysWhileSentinelMayCompletePromotion(index: Int)
+  {
     let row = Self.unforgotten[index]
     var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
     driver.promoteB()
@@ -339,7 +342,7 @@ import Testing
   }
 
   /// The survivors look every ten seconds.
-  @Test func aPromotionThatIsTakenBackEndsTheWaitForItsLeader() {
+  @Test func revertedPromotionEndsWaitForLeader() {
     var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
     driver.promoteB()
     driver.lose(1)
@@ -351,7 +354,7 @@ import Testing
     #expect(driver.view.address == Self.a)
   }
 
-  @Test func aReplicaThatNeverReturnsIsNotWaitedForWithoutEnd() {
+  @Test func waitForDeadSelectedReplicaIsBounded() {
     var driver = Driver.planned(selecting: true)
     driver.nodes[Self.b] = .down
     driver.pass(14_000) { $0.idle() }
@@ -360,7 +363,7 @@ import Testing
     #expect(driver.view.fence == nil, "a majority names the old one")
   }
 
-  @Test func aHigherEpochForAnotherNodeKeepsIt() {
+  @Test func higherEpochForAnotherNodeKeepsFence() {
     var driver = Driver.planned()
     driver.nodes[Self.b] = .frozen
     driver.poll(3, names: Self.b, epoch: 2)
@@ -433,7 +436,7 @@ import Testing
     #expect(driver.view.fence != nil || !driver.isServing)
   }
 
-  @Test func aRestartMeanwhileKeepsTheFence() {
+  @Test func masterRestartKeepsFence() {
     var driver = Driver.planned()
     driver.nodes[Self.a] = .master("run-a2")
     driver.pass(200) {

@@ -7,7 +7,7 @@ import Testing
   static let node = NodeAddress(host: "redis", port: 6379)
 
   /// Each event with the state and generation after it.
-  @Test func oneLife() {
+  @Test func stateAndGenerationFollowProbeResults() {
     func identity(_ role: String, _ id: String) -> TrackerEvent {
       .nodeProbed(Self.node, NodeIdentity(role: role, runID: id))
     }
@@ -70,7 +70,7 @@ import Testing
     #expect(records.last?.history == .restarted && records.last?.newGeneration == 2)
   }
 
-  @Test func anOutageThatWasThereAtTheStartHasARecord() throws {
+  @Test func recordsOutagePresentAtStartup() throws {
     var tracker = FixedTracker(address: Self.node)
     var records: [FailoverTimeline] = []
     func take(_ event: TrackerEvent, at now: Int64) {
@@ -88,7 +88,7 @@ import Testing
     #expect(records.last?.endedMilliseconds == 5_000)
   }
 
-  @Test func linkReportsAskTheNodeAtOnceAndNotTwice() {
+  @Test func linkReportsTriggerOneImmediateProbe() {
     var tracker = FixedTracker(address: Self.node)
     _ = tracker.handle(.tick, nowMilliseconds: 0)
     let up = TrackerEvent.nodeProbed(Self.node, NodeIdentity(role: "master", runID: "r"))
@@ -103,7 +103,7 @@ import Testing
   }
 
   /// A server that closes in the middle of a handshake fails now in one way, now in another.
-  @Test func failuresThatComeByTurnsAreToldOnceUntilItAnswers() {
+  @Test func alternatingFailuresAreLoggedOncePerOutage() {
     var tracker = FixedTracker(address: Self.node)
     let failures = [ProbeFailure.tls("the handshake failed"), .unreachable("reset")]
     var now: Int64 = 0

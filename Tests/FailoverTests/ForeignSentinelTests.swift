@@ -42,7 +42,7 @@ import Testing
   }
 
   /// Its file is gone, as are the others' words of it: it watches the same nodes.
-  @Test func aSentinelThatBeginsAnewIsNoStranger() {
+  @Test func acceptsSentinelRestartedWithNewID() {
     var driver = Driver()
     driver.poll(1, names: Driver.a, peers: Self.peers(2, 3), replicas: Self.replicas)
     driver.lose(1)
@@ -72,7 +72,7 @@ import Testing
     return driver
   }
 
-  @Test func theJournalNamesAStrangerOnce() {
+  @Test func foreignSentinelIsLoggedOnce() {
     var driver = Self.withForeignSentinel()
     driver.poll(3, names: Self.foreign, epoch: 9, peers: Self.peers(4, 5), replicas: [])
     driver.pass(2000)
@@ -81,12 +81,12 @@ import Testing
   }
 
   /// Its epoch is the highest, and it would fail over a master that is none of ours.
-  @Test func aStrangerIsNotToldToFailOver() {
+  @Test func foreignSentinelGetsNoFailoverRequest() {
     let commanded = Self.withForeignSentinel().tracker.status.sentinelsToCommand
     #expect(!commanded.isEmpty && !commanded.contains { $0.master == Self.foreign })
   }
 
-  @Test func aStrangersFailoverMovesNoWrite() {
+  @Test func ignoresForeignFailover() {
     var driver = Self.withForeignSentinel()
     let promoted = NodeAddress(host: "10.9.0.2", port: 6379)
     driver.nodes[promoted] = .master("promoted")
@@ -97,7 +97,7 @@ import Testing
     #expect(driver.views.allSatisfy { $0.fence == nil && $0.address != promoted })
   }
 
-  @Test func aStrangersEventsAndReplicasAreNotOurs() {
+  @Test func ignoresForeignEventsAndReplicas() {
     var driver = Self.withForeignSentinel()
     let told = driver.notes.count
     let replicas = (2...4).map { ReplicaRecord(address: .init(host: "10.9.0.\($0)", port: 6379)) }
@@ -108,7 +108,7 @@ import Testing
   }
 
   /// Doctor logs in at the replicas that the status names.
-  @Test func aStrangersReplicasAreNotOursBeforeTheFirstMaster() {
+  @Test func ignoresForeignReplicasBeforeFirstMaster() {
     var driver = Driver()
     driver.nodes[Driver.a] = .replica("run-a")
     driver.poll(1, names: Driver.a, peers: Self.peers(2), replicas: Self.replicas)
@@ -118,7 +118,7 @@ import Testing
     #expect(driver.tracker.status.replicas == Self.replicas)
   }
 
-  @Test func aStrangerThatAnswersDoesNotHideThatOursAreSilent() {
+  @Test func foreignSentinelDoesNotCountAsReachable() {
     var driver = Self.withForeignSentinel()
     driver.lose(1)
     driver.lose(2)
@@ -145,7 +145,7 @@ import Testing
   }
 
   /// Ours still list a dead sentinel, whose address a stranger has now.
-  @Test func aListedStrangerIsNotDroppedAndAddedWithoutEnd() {
+  @Test func listedForeignSentinelIsNotRepeatedlyDroppedAndAdded() {
     var driver = Driver(seeds: Array(Driver.sentinels.prefix(2)))
     driver.poll(1, names: Driver.a, peers: Self.peers(2, 3), replicas: Self.replicas)
     driver.poll(2, names: Driver.a, peers: Self.peers(1, 3), replicas: Self.replicas)
@@ -164,7 +164,7 @@ import Testing
   }
 
   /// The stranger's first answer comes without lists.
-  @Test func aStrangerDoesNotInheritTheListsOfOneOfOurs() {
+  @Test func foreignSentinelDoesNotInheritListsOfItsAddress() {
     var driver = Driver()
     driver.nodes[Self.foreign] = .master("foreign")
     driver.poll(1, names: Driver.a, peers: Self.peers(2, 3), replicas: Self.replicas)

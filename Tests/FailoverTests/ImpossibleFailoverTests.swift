@@ -14,7 +14,7 @@ import Testing
     return driver
   }
 
-  @Test func deadMasterWithAQuorumIsAwaitedWithoutEnd() {
+  @Test func keepsWaitingForFailoverWhileQuorumExists() {
     var driver = Self.dead()
     driver.pass(60_000)
     #expect(driver.view.isWaiting)
@@ -33,7 +33,7 @@ import Testing
     #expect(driver.notes.contains(.quorumLost(alive: 1, needed: 2)))
   }
 
-  @Test func lostQuorumIsHopelessAfterTheGraceAndRecoversAtOnce() {
+  @Test func lostQuorumFailsRequestsAfterGracePeriodUntilRestored() {
     var driver = Self.dead()
     driver.lose(2)
     driver.lose(3)
@@ -48,7 +48,7 @@ import Testing
   }
 
   /// On a busy machine, as at its start, an answer may take seconds.
-  @Test func aMasterThatWasNotAskedYetIsAwaited() {
+  @Test func waitsForMastersFirstProbeResult() {
     var driver = Driver()
     driver.silent = [Driver.a]
     let unfit = [ReplicaRecord(address: Driver.b, flags: .subjectivelyDown)]
@@ -65,7 +65,7 @@ import Testing
   }
 
   /// A process may pause for as long as Sentinel itself is patient.
-  @Test func nobodyGivesUpBeforeSentinelDoes() {
+  @Test func requestsWaitAtLeastDownAfterMilliseconds() {
     var driver = Driver.settled()
     for number in 1...3 {
       let record = MasterRecord(configEpoch: 1, downAfterMilliseconds: 30_000)
@@ -85,7 +85,7 @@ import Testing
   }
 
   /// The sentinels were told anew, and by hand, who is master: their epochs begin at 0.
-  @Test func anotherMasterByAnEpochThatBeganAnewIsAwaited() {
+  @Test func waitsForNewMasterAfterEpochReset() {
     var driver = Driver.settled()
     driver.nodes[Driver.a] = .replica("run-a")
     driver.nodes[Driver.c] = .master("run-c")
@@ -104,7 +104,7 @@ import Testing
   }
 
   /// A failover that was given up long ago says nothing about the next one.
-  @Test func anOldAbortIsForgottenOnceAllIsWell() {
+  @Test func abortedFailoverIsForgottenAfterRecovery() {
     var driver = Driver.settled()
     let payload = "master sessions 10.0.0.1 6379"
     driver.announce(1, "+try-failover", payload)
@@ -119,7 +119,7 @@ import Testing
   }
 
   /// A sentinel that was replaced for good is listed by nobody any more, and counts no longer.
-  @Test func aReplacedSentinelIsNotMissed() {
+  @Test func replacedSentinelDoesNotCountAsDown() {
     var driver = Driver.settled()
     let new = PeerSentinel(address: NodeAddress(host: "sentinel-4", port: 26379), id: "id-4")
     driver.lose(3)
@@ -137,7 +137,7 @@ import Testing
     #expect(driver.view.isWaiting)
   }
 
-  @Test func peersThatOnlyWeCannotReachCount() {
+  @Test func sentinelsUnreachableOnlyFromThisHostCountTowardQuorum() {
     var driver = Self.dead()
     let peers = [
       PeerSentinel(address: Driver.sentinels[1], id: "id-2"),
@@ -155,7 +155,7 @@ import Testing
   }
 
   /// Their silence may be this host's own: a switch restarts, or all of them do.
-  @Test func noSentinelAtAllProvesNothing() {
+  @Test func keepsWaitingIfNoSentinelIsReachable() {
     var driver = Self.dead()
     for number in 1...3 { driver.lose(number) }
     driver.pass(60_000)
@@ -168,7 +168,7 @@ import Testing
   }
 
   @Test(arguments: ["no-good-slave", "not-elected", "slave-timeout"])
-  func abortedFailoverIsHopelessUntilAnotherStarts(reason: String) {
+  func abortedFailoverFailsRequestsUntilAnotherStarts(reason: String) {
     var driver = Self.dead()
     let payload = "master sessions 10.0.0.1 6379"
     driver.announce(1, "+try-failover", payload)
@@ -183,7 +183,7 @@ import Testing
 
   /// Two candidates took each other's votes, and Sentinel tries again within a request's wait.
   @Test(arguments: [(2500, false), (60_000, true)])
-  func aFailoverThatIsTriedAgainSoonIsWaitedFor(timeoutMilliseconds: Int64, isHopeless: Bool) {
+  func waitsIfSentinelRetriesFailoverSoon(timeoutMilliseconds: Int64, isHopeless: Bool) {
     var driver = Driver()
     driver.failoverTimeoutMilliseconds = timeoutMilliseconds
     driver.pollAll(names: Driver.a)
@@ -203,7 +203,7 @@ import Testing
     (ReplicaRecord(address: TrackerDriver.b, flags: .disconnected), true),
     (ReplicaRecord(address: TrackerDriver.b), false),
   ])
-  func unusableReplicasAreHopeless(replica: ReplicaRecord, isHopeless: Bool) {
+  func ineligibleReplicasMakeFailoverImpossible(replica: ReplicaRecord, isHopeless: Bool) {
     var driver = Self.dead()
     for number in 1...3 { driver.poll(number, names: Driver.a, replicas: [replica]) }
     driver.pass(2000)
@@ -218,7 +218,7 @@ import Testing
       (true, .disconnected, false), (false, .disconnected, true),
       (true, [.disconnected, .subjectivelyDown], true),
     ] as [(Bool, InstanceFlags, Bool)])
-  func aFormerMasterThatSentinelsHaveNotContactedYet(
+  func uncontactedFormerMasterIsEligibleUnlessDown(
     isAlive: Bool, flags: InstanceFlags, isHopeless: Bool
   ) {
     var driver = Driver.planned(selecting: true)
@@ -235,7 +235,7 @@ import Testing
     #expect(driver.view.isHopeless == isHopeless && !driver.isServing)
   }
 
-  @Test func unknownMasterNameIsHopelessAndSaidOncePerSentinel() {
+  @Test func unknownMasterNameFailsRequestsAndIsLoggedOncePerSentinel() {
     var driver = Driver()
     for number in 1...3 {
       for _ in 0..<2 {
@@ -263,7 +263,7 @@ import Testing
 
   /// One sentinel among three says absurd numbers: the failover that will come is waited for.
   @Test(arguments: [Int.max, 1 << 53, 1000, -1, Int.min])
-  func oneThatLiesAboutNumbersDecidesNothing(_ number: Int) {
+  func ignoresAbsurdQuorumFromOneSentinel(_ number: Int) {
     var driver = Driver.settled()
     for polls in 1...2 {
       let record = MasterRecord(configEpoch: 1, quorum: number, otherSentinels: number)

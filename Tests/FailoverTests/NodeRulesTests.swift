@@ -12,7 +12,7 @@ import Testing
   ]
 
   /// Two shards report it, and a question that was under way may have timed out before.
-  @Test(arguments: [true, false]) func aStandstillIsToldOnce(isInUse: Bool) {
+  @Test(arguments: [true, false]) func stallIsLoggedOnce(isInUse: Bool) {
     var driver = Driver.settled()
     if !isInUse {
       driver.nodes[Driver.a] = .frozen
@@ -24,7 +24,7 @@ import Testing
   }
 
   /// The old master said so before the standstill, and has not answered since.
-  @Test func theWayBackNeedsAnAnswerFromAfterAStandstill() {
+  @Test func rollbackRequiresProbeFromAfterStall() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.send(.sentinelFailed(Driver.sentinels[0], .refused))
@@ -40,7 +40,7 @@ import Testing
   }
 
   /// Two shards ask in the same millisecond, and each waits for a view that answers it.
-  @Test func eachQuestionForNewsGetsAView() {
+  @Test func eachRefreshRequestPublishesView() {
     var driver = Driver.settled()
     for _ in 1...3 {
       let before = driver.views.count
@@ -61,7 +61,7 @@ import Testing
   }
 
   /// Announcements were missed, and only the sentinel that leads a failover knows of it.
-  @Test func afterAStandstillEverySentinelIsHeardFirst() {
+  @Test func waitsForEverySentinelAfterStall() {
     var driver = Self.heardByTwoSinceItStoodStill()
     #expect(driver.view.isWaiting)
     driver.report(.stoodStill(isRepeated: true))
@@ -72,13 +72,13 @@ import Testing
     #expect(driver.isServing)
   }
 
-  @Test func afterAStandstillALostSentinelIsNotWaitedFor() {
+  @Test func doesNotWaitForLostSentinelAfterStall() {
     var driver = Self.heardByTwoSinceItStoodStill()
     driver.lose(1)
     #expect(driver.isServing)
   }
 
-  @Test(arguments: suspicions) func suspicionAsksTheNodeAndKeepsAGoodOne(event: LinkEvent) {
+  @Test(arguments: suspicions) func linkFailureProbesMasterAndKeepsItIfHealthy(event: LinkEvent) {
     var driver = Driver.settled()
     driver.pass(4000)
     #expect(driver.pace == .stable)
@@ -90,7 +90,7 @@ import Testing
     #expect(driver.pace == .urgent)
   }
 
-  @Test(arguments: suspicions) func suspicionAboutADeadNodeMeansWaiting(event: LinkEvent) {
+  @Test(arguments: suspicions) func linkFailureToDeadMasterMakesRequestsWait(event: LinkEvent) {
     var driver = Driver.settled()
     driver.nodes[Driver.a] = .down
     driver.report(event)
@@ -98,7 +98,7 @@ import Testing
     #expect(driver.view.generation == 1)
   }
 
-  @Test func readyAndOldGenerationsAreNoSuspicion() {
+  @Test func ignoresReadyReportsAndOtherGenerations() {
     var driver = Driver.settled()
     driver.nodes[Driver.a] = .down
     let probes = driver.probes.count
@@ -118,7 +118,7 @@ import Testing
   }
 
   /// Before there is a master, and of a sentinel: each way to fail is one line until it answers.
-  @Test func failuresThatComeByTurnsAreToldOnce() {
+  @Test func alternatingFailuresAreLoggedOnce() {
     var driver = Driver()
     driver.nodes[Driver.a] = .down
     driver.pollAll(names: Driver.a)
@@ -138,7 +138,7 @@ import Testing
     #expect(refused.count == 1)
   }
 
-  @Test func certificatesThatDoNotFitAreToldAsSuchAndOnce() {
+  @Test func certificateErrorsAreLoggedOnceAsTLSFailures() {
     var driver = Driver.settled()
     for _ in 0..<3 {
       driver.send(.nodeFailed(Driver.a, .tls("certificate expired")))
@@ -198,7 +198,7 @@ import Testing
   }
 
   /// This host was cut off from all, and the old master is the first to be heard again.
-  @Test(arguments: [false, true]) func aMasterBeforeAnySentinelWaits(isReplaced: Bool) {
+  @Test(arguments: [false, true]) func waitsForSentinelsIfMasterReconnectsFirst(isReplaced: Bool) {
     var driver = Driver.settled()
     driver.nodes[Driver.a] = .down
     driver.report(.timedOut)
@@ -217,7 +217,7 @@ import Testing
   }
 
   /// Sentinels that have no connection yet may see it down before they have one.
-  @Test func aRestartJustBeforeSentinelSeesItIsWaitedFor() {
+  @Test func restartJustBeforeDownAfterWaitsForSentinelsToReconnect() {
     var driver = Driver.settled()
     driver.downAfterMilliseconds = 5000
     driver.nodes[Driver.a] = .master("run-a2")
@@ -248,7 +248,7 @@ import Testing
     #expect(driver.view.runID == "run-a2")
   }
 
-  @Test func restartWithoutASentinelsWordIsNotUsed() {
+  @Test func restartedMasterNeedsSentinelConfirmation() {
     var driver = Driver.settled()
     for number in 1...3 { driver.lose(number) }
     driver.nodes[Driver.a] = .master("run-a2")
@@ -291,7 +291,7 @@ import Testing
     #expect(!driver.probes.contains(Driver.b), "no sentinel has named it")
   }
 
-  @Test func busyNodeKeepsWhatIsKnown() {
+  @Test func busyMasterStaysInUse() {
     var driver = Driver.settled()
     driver.nodes[Driver.a] = .busy
     driver.report(.busy)
@@ -299,7 +299,7 @@ import Testing
     #expect(driver.isServing)
   }
 
-  @Test func refusedCredentialsAreSaidOnceAndStopUse() {
+  @Test func authenticationFailureIsLoggedOnceAndStopsServing() {
     var driver = Driver.settled()
     let refusal = TrackerEvent.nodeFailed(Driver.a, .authentication("WRONGPASS"))
     driver.send(refusal)

@@ -15,7 +15,7 @@ import Testing
     return driver
   }
 
-  @Test func aFailoverThatIsHeardNeedsNoLists() {
+  @Test func announcedFailoverFetchesNoLists() {
     var driver = Self.idle()
     driver.announce(1, "+try-failover", FenceTests.aboutA)
     driver.pass(300) { $0.leading(state: "select_slave") }
@@ -27,7 +27,7 @@ import Testing
     #expect(!driver.polls.contains { $0.withLists })
   }
 
-  @Test func aChoiceThatWasNotHeardIsAskedForAtOnce() {
+  @Test func missedSelectionEventFetchesListsImmediately() {
     var driver = Self.idle()
     driver.announce(1, "+try-failover", FenceTests.aboutA)
     driver.polls = []
@@ -36,7 +36,7 @@ import Testing
   }
 
   /// A leader that stood still may say so for minutes.
-  @Test func aFailoverOfAnotherNodeIsNotAskedAboutInALoop() {
+  @Test func failoverOfAnotherNodeCausesNoPollLoop() {
     var driver = Self.idle()
     driver.poll(1, names: Driver.c, epoch: 0, flags: .failoverInProgress, state: "wait_promotion")
     driver.polls = []
@@ -44,7 +44,7 @@ import Testing
     #expect(driver.polls.isEmpty)
   }
 
-  @Test func aChoiceThatNoListHasIsAskedForAtOnce() {
+  @Test func unlistedSelectedReplicaFetchesListsImmediately() {
     var driver = Self.idle()
     driver.announce(1, "+try-failover", FenceTests.aboutA)
     driver.polls = []
@@ -52,7 +52,7 @@ import Testing
     #expect(driver.polls.map(\.withLists) == [true])
   }
 
-  @Test func aDeadMasterIsAskedSeldomOnceSentinelMissesIt() {
+  @Test func deadMasterIsProbedRarelyOnceMarkedDown() {
     var driver = Self.idle()
     driver.nodes[Driver.a] = .dead
     driver.report(.closed)

@@ -11,7 +11,7 @@ import Testing
   static let b = Driver.b
   static let c = Driver.c
 
-  @Test func aSentinelThatKnowsNoReplicasYetHidesNone() {
+  @Test func emptyListFromNewSentinelDoesNotLowerCount() {
     var driver = Driver.withReplicas()
     driver.poll(3, names: Self.a, id: "new", replicas: [])
     #expect(driver.view.replicaCount == 2)
@@ -67,7 +67,7 @@ import Testing
   }
 
   /// The sentinel that leads the failover names the new master and still lists it for a while.
-  @Test func theNewMasterIsNoReplicaOfItsOwn() {
+  @Test func newMasterIsNotCountedAsItsOwnReplica() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     let replicas = [ReplicaRecord(address: Self.b), ReplicaRecord(address: Self.c)]
@@ -83,7 +83,7 @@ import Testing
     ([ReplicaRecord(address: c, flags: .subjectivelyDown)], 2),
   ]
 
-  @Test(arguments: others.indices) func itCountsWhereSentinelWouldPreferIt(index: Int) {
+  @Test(arguments: others.indices) func formerMasterCountsIfSentinelWouldPreferIt(index: Int) {
     let row = Self.others[index]
     var driver = Driver.planned(selecting: true)
     driver.promoteB()

@@ -22,8 +22,7 @@ import Testing
   }
 
   /// Survivors name the old master and later demote the promoted one.
-  @Test(arguments: [true, false]) func theOldMasterIsTakenBackOnceAMajorityNamesIt(isDemoted: Bool)
-  {
+  @Test(arguments: [true, false]) func rollsBackOnceMajorityReportsOldMaster(isDemoted: Bool) {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.lose(1)
@@ -46,7 +45,7 @@ import Testing
 
   /// The epoch is on the disk of a leader that has announced the promotion: started again, it makes
   /// the others follow.
-  @Test func anAnnouncedPromotionIsWaitedForUntilTheSurvivorsTakeItBack() {
+  @Test func announcedPromotionDelaysRollbackUntilReverted() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.announce(1, "+promoted-slave", FenceTests.bOfA)
@@ -63,7 +62,7 @@ import Testing
   }
 
   /// The new epoch was in that file alone: the leader comes back by another id.
-  @Test func anAnnouncedPromotionIsLostWithTheFileOfItsLeader() {
+  @Test func rollsBackAnnouncedPromotionIfLeaderLosesItsConfiguration() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.announce(1, "+promoted-slave", FenceTests.bOfA)
@@ -111,7 +110,9 @@ import Testing
     ),
   ]
 
-  @Test(arguments: undecided.indices) func elseASentinelsWordIsWaitedFor(index: Int) {
+  @Test(arguments: undecided.indices) func doesNotRollBackWithoutConclusiveSentinelReports(
+    index: Int
+  ) {
     let row = Self.undecided[index]
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
@@ -152,7 +153,7 @@ import Testing
   }
 
   /// It is about to be replaced again, and may have lost its data.
-  @Test func aRestartedMasterIsNotTakenBackWhileItIsTakenForDown() {
+  @Test func doesNotRollBackToRestartedMasterMarkedDown() {
     var driver = Driver.crashed()
     driver.promoteB()
     driver.lose(1)
@@ -185,7 +186,7 @@ import Testing
     #expect(driver.view.state == .serving(isProvisional: false))
   }
 
-  @Test func aSecondFailoverFencesAnEarlyOneAtOnce() {
+  @Test func secondFailoverFencesProvisionalMasterImmediately() {
     var driver = Driver.crashed()
     driver.promoteB()
     driver.announce(1, "+failover-state-wait-promotion", FenceTests.bOfA)
@@ -203,7 +204,7 @@ import Testing
     #expect(driver.view.address == Self.b)
   }
 
-  @Test func aFrozenLeaderThatReturnsIsFollowedOnlyByItsWord() {
+  @Test func thawedLeadersPromotionIsFollowedOnlyWithNewEpoch() {
     var driver = Self.longAfterTheLeaderWasLost()
     #expect(driver.view.address == Self.a)
     driver.leading(promoted: Self.b)

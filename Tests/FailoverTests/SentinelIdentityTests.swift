@@ -24,7 +24,7 @@ import Testing
     return driver
   }
 
-  @Test func aReplacedIdCountsForNoMajority() {
+  @Test func replacedIDDoesNotCountTowardMajority() {
     var driver = Self.settled()
     driver.lose(3)
     driver.poll(3, names: Self.a, id: "new")
@@ -46,7 +46,9 @@ import Testing
     ("+sentinel-address-switch", "master sessions 10.0.0.1 6379 ip 10.0.1.9 port 26379 for id-2"),
   ]
 
-  @Test(arguments: changes) func whoHearsOfItIsAskedForItsLists(name: String, payload: String) {
+  @Test(arguments: changes) func membershipEventFetchesListsFromItsSender(
+    name: String, payload: String
+  ) {
     var driver = Self.settled()
     driver.polls = []
     driver.announce(1, name, payload)
@@ -54,7 +56,7 @@ import Testing
     #expect(driver.polls.map(\.withLists) == [true])
   }
 
-  @Test func aSentinelThatMovedIsWatchedAtOnce() {
+  @Test func movedSentinelIsWatchedImmediately() {
     var driver = Self.settled()
     let there = NodeAddress(host: "10.0.1.9", port: 26379)
     driver.lose(2)
@@ -70,7 +72,7 @@ import Testing
   }
 
   /// It lists nobody, and names whom its first configuration does.
-  @Test func aSentinelMadeAnewIsNoMajorityByItself() {
+  @Test func recreatedSentinelIsNotMajorityByItself() {
     var driver = Self.settled()
     driver.nodes[Self.b] = .master("run-b")
     for number in 1...3 { driver.poll(number, names: Self.b, epoch: 2) }
@@ -84,7 +86,7 @@ import Testing
     #expect(driver.view.generation == 2)
   }
 
-  @Test func aSentinelMadeAnewIsNotToldToFailOver() {
+  @Test func recreatedSentinelGetsNoFailoverRequest() {
     var driver = Self.settled()
     #expect(driver.tracker.status.sentinelsToCommand.map(\.id) == ["id-1", "id-2", "id-3"])
     driver.poll(1, names: Self.a, epoch: 0, id: "id-0")

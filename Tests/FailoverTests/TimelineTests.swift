@@ -39,7 +39,7 @@ import Testing
     #expect(driver.timelines.allSatisfy { $0.number == 1 })
   }
 
-  @Test func aPlannedOneAndTheNextHaveTheirNumbers() {
+  @Test func plannedFailoversAreNumberedConsecutively() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.pollAll(names: Self.b, epoch: 2)
@@ -68,7 +68,7 @@ import Testing
     ),
   ]
 
-  @Test(arguments: losses.indices) func whatIsPossiblyLostIsCountedOrUnknown(index: Int) {
+  @Test(arguments: losses.indices) func possiblyLostBytesAreCountedOrUnknown(index: Int) {
     let row = Self.losses[index]
     var driver = Driver.withReplicas()
     driver.nodes[Self.a] = row.old
@@ -119,7 +119,7 @@ import Testing
   }
 
   /// Its leader slept, and tells of the promotion after this host has gone back.
-  @Test func whatCameAfterTheWayBackIsLostWithAPromotionThatWinsAfterAll() {
+  @Test func promotionThatWinsAfterRollbackBreaksHistory() {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
     driver.lose(1)
@@ -132,7 +132,7 @@ import Testing
     #expect(driver.timelines.last?.history == .broken)
   }
 
-  @Test func oneThatIsGivenUpIsAborted() {
+  @Test func recordsAbortedFailover() {
     var driver = Driver.planned(selecting: true)
     driver.giveUp()
     #expect(driver.timelines.last?.outcome == .aborted)
@@ -149,7 +149,7 @@ import Testing
     #expect(driver.timelines.last?.outcome == .aborted)
   }
 
-  @Test func anAbandonedOneSaysSo() {
+  @Test func rollbackIsRecordedAsAbandoned() {
     let driver = RollbackTests.longAfterTheLeaderWasLost()
     #expect(driver.view.address == Self.a)
     #expect(driver.timelines.last?.outcome == .abandoned)
@@ -161,7 +161,7 @@ import Testing
     #expect(driver.timelines.last?.doubtedMilliseconds != nil, "writes waited a second time")
   }
 
-  @Test func aRestartIsOneOfItsKind() {
+  @Test func recordsMasterRestartAsRestart() {
     var driver = Driver.withReplicas()
     driver.nodes[Self.a] = .master("run-a2")
     driver.report(.closed)
@@ -206,7 +206,7 @@ import Testing
   }
 
   /// Sentinel clears its mark as it ends a failover: the old master is as dead as before.
-  @Test func aReplacedMasterIsNotToldToBeUp() {
+  @Test func replacedMasterIsNotLoggedAsUp() {
     func isUp(_ driver: Driver) -> Bool {
       driver.notes.contains { if case .masterUp = $0 { true } else { false } }
     }
@@ -220,7 +220,7 @@ import Testing
     #expect(isUp(driver))
   }
 
-  @Test func anOutageThatAFailoverEndsIsThatFailover() {
+  @Test func outageAndResultingFailoverShareOneRecord() {
     var driver = Driver.withReplicas()
     driver.nodes[Self.a] = .dead
     driver.report(.closed)
@@ -231,7 +231,7 @@ import Testing
     #expect(driver.timelines.allSatisfy { $0.number == 1 })
   }
 
-  @Test func theFirstMasterAndAPassingSuspicionAreNoFailovers() {
+  @Test func startupAndTransientLinkFailureAreNotRecorded() {
     var driver = Driver.withReplicas()
     driver.report(.closed)
     driver.pass(5000)
@@ -242,7 +242,7 @@ import Testing
     #expect(driver.timelines.last?.firstSignMilliseconds ?? .min >= later)
   }
 
-  @Test func anOutageThatWasThereAtTheStartHasARecord() throws {
+  @Test func recordsOutagePresentAtStartup() throws {
     var driver = Driver()
     let start = driver.now
     for number in 1...3 { driver.lose(number) }
@@ -262,7 +262,7 @@ import Testing
 
   // MARK: The number of replicas
 
-  @Test func promotableReplicasAreCountedByTheFullestListThatIsAboutOurMaster() {
+  @Test func promotableReplicaCountUsesLongestListForCurrentMaster() {
     var driver = Driver.withReplicas()
     #expect(driver.view.replicaCount == 2)
     let replicas = [
@@ -283,7 +283,7 @@ import Testing
     #expect(driver.view.replicaCount > 0, "who cannot be asked has not said that there are none")
   }
 
-  @Test func aFixedMasterCountsTheConnectedOnes() {
+  @Test func fixedMasterCountsConnectedReplicas() {
     let node = NodeAddress(host: "redis", port: 6379)
     var tracker = FixedTracker(address: node)
     _ = tracker.handle(.tick, nowMilliseconds: 0)

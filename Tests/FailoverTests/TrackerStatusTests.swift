@@ -15,7 +15,7 @@ import Testing
       (.subjectivelyDown, 0, .down),
       (.objectivelyDown, 0, .quorumDown), (.failoverInProgress, 0, .leads),
     ] as [(InstanceFlags, Int64, TrackerStatus.Sentinel.Opinion)])
-  func aSentinelSeesUpOnlyWhatAnswersIt(
+  func sentinelOpinionIsUpOnlyIfMasterResponds(
     flags: InstanceFlags, silence: Int64, opinion: TrackerStatus.Sentinel.Opinion
   ) {
     var driver = Driver.settled()
@@ -24,7 +24,7 @@ import Testing
     #expect(driver.tracker.status.sentinels[0].opinion == opinion)
   }
 
-  @Test func aSentinelInTiltSeesNothing() {
+  @Test func reportsSentinelInTiltMode() {
     var driver = Driver.settled()
     driver.announce(1, "+tilt", "#tilt mode entered")
     #expect(driver.tracker.status.sentinels[0].opinion == .tilted)
@@ -34,7 +34,7 @@ import Testing
 
   // MARK: What is waited for
 
-  @Test func itSaysWhatIsWaitedFor() {
+  @Test func describesPendingFailoverStep() {
     var driver = Driver.withReplicas { $0.whenHopeless = .wait }
     #expect(driver.tracker.status.awaited == nil)
     func awaits(_ words: String, _ comment: Comment) {
@@ -60,7 +60,7 @@ import Testing
     awaits("a sentinel to become reachable", "nobody answers")
   }
 
-  @Test func itSaysWhenRequestsBeginToFail() throws {
+  @Test func reportsWhenRequestsBeginToFail() throws {
     var driver = ImpossibleFailoverTests.dead()
     #expect(driver.tracker.status.givesUpMilliseconds == nil, "a failover may come")
     driver.lose(2)
@@ -82,7 +82,7 @@ import Testing
     #expect(driver.tracker.status.sentinelsNeeded == needed)
   }
 
-  @Test func aMasterThatNobodyCouldReplaceIsAtRisk() {
+  @Test func reportsRiskIfFailoverIsImpossible() {
     var driver = Driver.withReplicas()
     #expect(driver.tracker.status.risk == nil)
     let down = [ReplicaRecord(address: Driver.b, flags: .subjectivelyDown)]
@@ -119,13 +119,15 @@ import Testing
   }
 
   /// As Redis 6.2 says it, and as later ones do.
-  @Test(arguments: ["`SENTINEL`", "'SENTINEL'"]) func aRedisIsNoSentinel(name: String) {
+  @Test(arguments: ["`SENTINEL`", "'SENTINEL'"]) func explainsRedisServerAtSentinelAddress(
+    name: String
+  ) {
     let answer = "ERR unknown command \(name), with args beginning with: `MYID`, "
     #expect(
       ProbeFailure.malformed(answer).reason == "this address is a Redis server, not a sentinel")
   }
 
-  @Test func whatIsTheSameForAllSentinelsIsSaidOnce() {
+  @Test func failureCommonToAllSentinelsIsReportedOnce() {
     var driver = ImpossibleFailoverTests.dead()
     for number in 1...3 { driver.lose(number) }
     let all = "no sentinel is reachable (all 3: timed out)"
@@ -134,7 +136,7 @@ import Testing
     #expect(Self.reason(driver).contains("sentinel-2:26379: connection refused"))
   }
 
-  @Test func aFailoverThatWasGivenUpSaysWhy() throws {
+  @Test func abortedFailoverIncludesReason() throws {
     var driver = Driver.planned()
     driver.giveUp()
     driver.pass(2000)
@@ -144,14 +146,14 @@ import Testing
         && timeline.evidence.hasSuffix("aborted the failover: slave-timeout"))
   }
 
-  @Test func anOutageOfAProcessThatStoodStillNamesThis() throws {
+  @Test func outageCausedByStallNamesStall() throws {
     var driver = Driver.settled()
     driver.report(.stoodStill(isRepeated: false))
     let timeline = try #require(driver.timelines.last)
     #expect(timeline.kind == .outage && timeline.evidence.contains("was stalled"))
   }
 
-  @Test func aSilenceOfAllSentinelsIsNotTheirDeath() {
+  @Test func unreachableSentinelsAreNotReportedAsDead() {
     let silence = "\(TrackerNote.quorumLost(alive: 0, needed: 2))"
     #expect(silence.contains("no sentinel is reachable") && silence.contains("may not be possible"))
   }

@@ -253,7 +253,7 @@ struct ClusterIdentityTests {
     #expect(host.log.contains("accepted by ann"))
   }
 
-  @Test func aClusterThatIsRebuiltAtTheSameAddressesIsNoCrash() throws {
+  @Test func clusterRebuiltAtSameAddressesIsReportedAsMove() throws {
     func address(_ index: Int) -> NodeAddress { NodeAddress(host: "10.0.1.\(index)", port: 7000) }
     let (first, second) = (
       SimulatedCluster(address: address), SimulatedCluster(name: "b", address: address)

@@ -109,7 +109,7 @@ import Testing
     #expect(connection.actions.suffix(2) == [.report(.silenceEnded(nodeA)), .replaceConnection])
   }
 
-  @Test func aLateTickIsNoSilenceUntilAConnectionHasHadItsTime() throws {
+  @Test func lateTickReportsSilenceOnlyAfterConnectionAttempt() throws {
     var connection = try Connection()
     connection.cut()
     connection.run(for: 100)

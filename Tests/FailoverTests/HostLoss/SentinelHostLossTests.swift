@@ -143,7 +143,9 @@ import Testing
 
   enum Obstacle: CaseIterable { case minority, quorum, heard, lagging, silentReplica, maintenance }
 
-  @Test(arguments: Obstacle.allCases) mutating func nothingHappensDespite(_ obstacle: Obstacle) {
+  @Test(arguments: Obstacle.allCases) mutating func obstaclePreventsFastFailover(
+    _ obstacle: Obstacle
+  ) {
     start()
     switch obstacle {
     case .minority, .heard: break
@@ -201,7 +203,7 @@ import Testing
     #expect(!isConfirmed(by: [Self.b]))
   }
 
-  @Test mutating func theLastReplicaNeverLeavesThisWay() {
+  @Test mutating func silenceNeverEmptiesInSyncSet() {
     start()
     (driver.nodes[Self.b], driver.nodes[Self.c]) = (.frozen, .frozen)
     awaitReplicas()

@@ -37,7 +37,7 @@ import Testing
     #expect(machine.mayBeUnderway(input))
   }
 
-  @Test mutating func aLaggingReplicaPreventsItAndIsLoggedOnce() {
+  @Test mutating func laggingReplicaPreventsFastFailoverAndIsLoggedOnce() {
     let requests = fail(25, replicaOffset: 99)
     #expect(requests.isEmpty)
     let reason = "replica \(nodeB) is missing writes"

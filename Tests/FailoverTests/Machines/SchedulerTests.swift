@@ -4,7 +4,7 @@ import Testing
 @testable import Failover
 
 @Suite struct SchedulerTests {
-  @Test func anIncidentPollsAllSentinelsAndThePaceRecovers() {
+  @Test func incidentPollsAllSentinelsAndPollIntervalRecovers() {
     var (input, scheduler, effects) = (TrackerInput.serving(), Scheduler(), Effects())
     for address in sentinelAddresses { input.sentinels.subscribed(address, id: nil, &effects) }
     input.sentinels.markPolled(sentinelAddresses, at: input.now)
