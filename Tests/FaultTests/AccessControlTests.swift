@@ -97,7 +97,7 @@ struct AccessControlTests {
   }
 
   /// Pieces of the name are the one thing that Holdfast cannot see.
-  @Test("keeps scripts from the sentinels' channel, and from what deletes for all")
+  @Test("prevents scripts from publishing on Sentinel's channel or flushing databases")
   func isNarrow() async throws {
     try await Self.withUser { lab, daemon in
       let client = try await daemon.connect()
@@ -117,7 +117,7 @@ struct AccessControlTests {
     }
   }
 
-  @Test("A script that names the sentinels' channel is refused, whoever the daemon is at Redis")
+  @Test("A script that names Sentinel's channel is refused regardless of the daemon's ACL user")
   func forgery() async throws {
     try await withLab { lab, daemon in
       let client = try await daemon.connect()

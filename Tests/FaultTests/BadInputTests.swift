@@ -33,7 +33,7 @@ struct BadInputTests {
     Input(bytes: "*", error: nil),
   ]
 
-  @Test("Each is told or closed, and a well-behaved client notices nothing")
+  @Test("Bad input gets an error or a disconnect, and other clients are unaffected")
   func inputs() async throws {
     let limits = setting(
       "limits.requestBytes=1MiB", "limits.outputBytesPerClient=2MiB", "limits.clients=6000")
@@ -55,7 +55,7 @@ struct BadInputTests {
     }
   }
 
-  @Test("5,000 connections at once: served, then no descriptor is left")
+  @Test("5,000 concurrent connections are served and leak no descriptor")
   func crowd() async throws {
     Self.raiseDescriptorLimit()
     try await withFixed(arguments: setting("limits.clients=6000")) { lab, daemon in
@@ -85,7 +85,7 @@ struct BadInputTests {
     }
   }
 
-  @Test("Over limits.clients: told so; a place that is free again is given")
+  @Test("Clients above limits.clients are rejected until another client disconnects")
   func tooMany() async throws {
     try await withFixed(arguments: setting("limits.clients=5")) { _, daemon in
       var clients: [LabClient] = []

@@ -8,7 +8,7 @@ import Testing
 struct ConsoleTests {
   private static func fields(_ value: RESPValue) -> [String: RESPValue] { value.dictionary ?? [:] }
 
-  @Test("Events: pushed and listed alike, in order, through a failover")
+  @Test("HOLDFAST.WATCH and HOLDFAST.EVENTS report a failover's events in the same order")
   func events() async throws {
     try await withLab { lab, daemon in
       let old = lab.initialMaster
@@ -52,7 +52,7 @@ struct ConsoleTests {
     }
   }
 
-  @Test("Status, top and clients tell what is")
+  @Test("Status, top, clients and metrics report the current state")
   func views() async throws {
     try await withLab { lab, daemon in
       let client = try await daemon.connect()
@@ -101,7 +101,7 @@ struct ConsoleTests {
     }
   }
 
-  @Test("A reload changes what can change at once; a bad file changes nothing")
+  @Test("A reload applies reloadable settings, and an invalid file changes nothing")
   func reload() async throws {
     try await withDirectory { folder in
       try await withFixed { lab, _ in

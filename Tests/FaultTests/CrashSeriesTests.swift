@@ -7,7 +7,7 @@ import Testing
 
 /// `failover.hasten` at several hosts, and a service that crashes again and again. The killed
 /// master comes back at any moment, also in the middle of its replacement.
-@Suite("Crash after crash, hastened by several hosts", .faultTest)
+@Suite("Repeated crashes with fast failover on several hosts", .faultTest)
 struct CrashSeriesTests {
   private static let hastened = setting("failover.hasten=refused")
   private static let options = TopologyOptions {
@@ -18,7 +18,7 @@ struct CrashSeriesTests {
   }
 
   @Test(
-    "Three crashes, three hosts: never more failovers than crashes, nothing lost but the lag",
+    "Three crashes with three hosts cause no extra failover and lose no replicated write",
     arguments: TestRun.seeds([1], exploring: 1))
   func three(seed: UInt64) async throws { try await series(of: 3, hosts: 3, seed: seed) }
 

@@ -16,7 +16,7 @@ struct CredentialTests {
     }
   }
 
-  @Test("Redis' and the sentinels' own; a change of the file is used by new connections")
+  @Test("Redis and Sentinel have separate passwords, and new connections use a changed file")
   func rotation() async throws {
     try await Topology.with(Self.options()) { lab in
       try await withDirectory { folder in
@@ -50,7 +50,7 @@ struct CredentialTests {
     }
   }
 
-  @Test("A wrong one: NOMASTER after the wait, and the log says which, without the password")
+  @Test("A wrong password causes NOMASTER, and the log names the server but not the password")
   func wrong() async throws {
     try await Topology.with(Self.options()) { lab in
       try await withDirectory { folder in

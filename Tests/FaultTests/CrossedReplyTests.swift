@@ -22,7 +22,7 @@ struct CrossedReplyTests {
   }
 
   @Test(
-    "Pipelines, transactions, sudden ends in mid-reply; with connections to Redis cut as well",
+    "With pipelines, transactions, client disconnects and broken connections to Redis",
     arguments: [false, true], TestRun.seeds([1], exploring: 2))
   func unique(isCut: Bool, seed: UInt64) async throws {
     try await Topology.withSingle { lab in

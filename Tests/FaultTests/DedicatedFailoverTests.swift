@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Connections with state, across a failover", .faultTest)
 struct DedicatedFailoverTests {
-  @Test("Tracking that begins anew tells of what is read then")
+  @Test("Client tracking sends invalidations after it is enabled again")
   func trackingAgain() async throws {
     try await withFixed { _, daemon in
       let (tracker, writer) = (try await daemon.connect(), try await daemon.connect())
@@ -47,7 +47,7 @@ struct DedicatedFailoverTests {
     }
   }
 
-  @Test("Planned: whoever waits for data waits on, and nothing is taken twice or lost")
+  @Test("Blocking commands survive a switchover, and no element is lost or popped twice")
   func blockedInAPlannedFailover() async throws {
     try await withLab { lab, daemon in
       let old = lab.initialMaster

@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Acknowledged means replicated, by choice", .faultTest)
+@Suite("Async and replicated durability", .faultTest)
 struct DurabilityTests {
   /// Sentinels must not take the frozen replicas for dead: then nobody could be promoted.
   private static let options = TopologyOptions {
@@ -11,7 +11,7 @@ struct DurabilityTests {
     $0.failoverTimeoutMilliseconds = 2000
   }
 
-  @Test("Both replicas freeze for a second, then the master dies: async loses what it acknowledged")
+  @Test("Async durability loses acknowledged writes if the master dies with frozen replicas")
   func asyncLoses() async throws {
     try await withLab(Self.options, setup: .builtInDefaults) { lab, daemon in
       let frozen = RecordedTime()
@@ -30,7 +30,7 @@ struct DurabilityTests {
     }
   }
 
-  @Test("The same with durability.mode: replicated loses nothing; the rest answered UNREPLICATED")
+  @Test("Replicated durability loses no acknowledged write in a crash with frozen replicas")
   func replicatedLosesNothing() async throws {
     let arguments = setting(
       "durability.mode=replicated", "durability.timeoutMilliseconds=300")
@@ -76,7 +76,7 @@ struct DurabilityTests {
     }
   }
 
-  @Test("A planned failover to replicas that stand still: who waits is told in time")
+  @Test("Writes fail by their deadline in a switchover to frozen replicas")
   func frozenReplicas() async throws {
     let options = TopologyOptions {
       $0.downAfterMilliseconds = 30_000
@@ -126,7 +126,7 @@ struct DurabilityTests {
     for replica in replicas { replica.thaw() }
   }
 
-  @Test("HOLDFAST.DURABILITY and WAIT: each connection has its own, and answers are honest")
+  @Test("HOLDFAST.DURABILITY is per connection, and WAIT returns the actual replica count")
   func perConnection() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 30_000 }
     try await withLab(options, setup: .builtInDefaults) { lab, daemon in
@@ -189,7 +189,7 @@ struct DurabilityTests {
     ["HOLDFAST.DURABILITY"] + words.split(separator: " ").map(String.init)
   }
 
-  @Test("An app's WAIT after a change of master answers 0 for what the old one acknowledged")
+  @Test("WAIT returns 0 after a failover for writes that the old master acknowledged")
   func waitAcrossFailover() async throws {
     try await withLab(setup: .withoutDurability) { lab, daemon in
       let client = try await daemon.connect()

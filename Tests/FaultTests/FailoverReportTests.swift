@@ -3,9 +3,9 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("HOLDFAST.FAILOVERS tells what happened", .faultTest)
+@Suite("HOLDFAST.FAILOVERS reports", .faultTest)
 struct FailoverReportTests {
-  @Test("A crash: from the first sign to the majority's word, and what requests went through")
+  @Test("A crash report lists each phase in order and counts the affected requests")
   func crash() async throws {
     try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -37,7 +37,7 @@ struct FailoverReportTests {
     }
   }
 
-  @Test("Planned: no sign before the command, a fence, a short wait, nothing lost")
+  @Test("A switchover report starts with the fence and has no o_down phase")
   func planned() async throws {
     try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -64,7 +64,7 @@ struct FailoverReportTests {
   }
 
   /// Sentinel chooses by what a replica says now, not by what it has missed.
-  @Test("A replica that came back with old data is promoted: that writes are lost is told")
+  @Test("Promoting a replica that restarted with old data is reported as data loss")
   func replicaWithOldData() async throws {
     try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -88,7 +88,7 @@ struct FailoverReportTests {
 
   /// Sentinel leaves a replaced master alone for ten seconds. It follows nobody then, and is all
   /// that is left.
-  @Test("The new master dies before the old one follows it: all that it took is told as lost")
+  @Test("Data loss is reported if the new master dies before the old one replicates from it")
   func staleSuccessor() async throws {
     try await withLab(.quickToFailOver { $0.replicas = 1 }, setup: .builtInDefaults) {
       lab, daemon in

@@ -45,7 +45,7 @@ struct FailoverTests {
 
   /// `Tests/run servers` has such a Valkey.
   @Test(
-    "The same with COORDINATED, which Valkey 9 knows",
+    "SENTINEL FAILOVER COORDINATED (Valkey 9) causes no error and loses no write",
     .runs(
       in: "servers suite", if: (try? RedisServer.find())?.executable.contains("valkey-9") ?? false))
   func plannedCoordinated() async throws {
@@ -65,7 +65,7 @@ struct FailoverTests {
     }
   }
 
-  @Test("The daemon itself stands still meanwhile: it looks before it sends anything")
+  @Test("A daemon that stalls during a failover verifies the master before sending requests")
   func daemonStopped() async throws {
     try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -91,7 +91,7 @@ struct FailoverTests {
     }
   }
 
-  @Test("The same to a daemon that has nothing to do, and so wakes seldom")
+  @Test("An idle daemon that stalls during a failover writes to the new master")
   func idleDaemonStopped() async throws {
     try await withLab(setup: .builtInDefaults) { lab, daemon in
       try await lab.shortenSentinelTimers()
@@ -116,7 +116,7 @@ struct FailoverTests {
     }
   }
 
-  @Test("A thaw before anyone misses the master: all goes on where it was")
+  @Test("A freeze shorter than down-after-milliseconds only delays requests")
   func shortFreeze() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 10_000 }
     try await withLab(options) { lab, daemon in
@@ -170,7 +170,7 @@ struct FailoverTests {
     }
   }
 
-  @Test("The master restarts empty and a replica is promoted: what it had stays")
+  @Test("Data survives if the old master restarts empty right after a promotion")
   func emptyAfterPromotion() async throws {
     try await withLab { lab, daemon in
       let old = lab.initialMaster

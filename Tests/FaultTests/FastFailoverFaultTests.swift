@@ -4,7 +4,7 @@ import RedisLab
 import Testing
 
 /// Sentinel's timeout outlasts these tests, so only the daemon can start a failover.
-@Suite("A dead master is replaced before Sentinel has waited for it", .faultTest)
+@Suite("Fast failover replaces a dead master before down-after-milliseconds", .faultTest)
 struct FastFailoverFaultTests {
   @Test("After kill -9, writes resume before +sdown", arguments: [true, false])
   func kill(isDurable: Bool) async throws {
@@ -31,7 +31,7 @@ struct FastFailoverFaultTests {
     }
   }
 
-  @Test("A stopped master is waited for, as Sentinel has it")
+  @Test("A frozen master causes no fast failover")
   func frozen() async throws {
     try await withLab(.slowToFailOver()) { lab, daemon in
       try await daemon.waitUntilServing(lab.initialMaster)

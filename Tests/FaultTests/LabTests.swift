@@ -8,7 +8,7 @@ import Testing
 
 @Suite("The lab itself", .faultTest)
 struct LabTests {
-  @Test("Start: everything agrees; a kill promotes a replica; the old master returns as one")
+  @Test("Killing the master promotes a replica, and the old master returns as a replica")
   func killAndRestart() async throws {
     try await Topology.with { lab in
       let old = lab.initialMaster
@@ -83,7 +83,7 @@ struct LabTests {
     }
   }
 
-  @Test("A commanded failover")
+  @Test("SENTINEL FAILOVER promotes a replica")
   func commandedFailover() async throws {
     try await Topology.with { lab in
       try await lab.commandFailover()
@@ -112,7 +112,7 @@ struct LabTests {
     }
   }
 
-  @Test("Passwords: without them nothing answers, with them all agree")
+  @Test("Nodes and sentinels with passwords start and require authentication")
   func passwords() async throws {
     let options = TopologyOptions {
       $0.password = "one"
@@ -131,7 +131,7 @@ struct LabTests {
     }
   }
 
-  @Test("All behind relays: sentinels know the relays' ports alone")
+  @Test("With relays, sentinels reach the nodes only through the relays' ports")
   func relayed() async throws {
     try await Topology.with(TopologyOptions { $0.relayed = true }) { lab in
       let master = lab.initialMaster
@@ -221,7 +221,7 @@ private func isGone(_ pid: pid_t) -> Bool {
 
 @Suite("Relay modes", .faultTest)
 struct RelayTests {
-  @Test("Each mode does what it says, and pass mends it")
+  @Test("Each mode injects its fault, and pass mode restores traffic")
   func modes() async throws {
     try await Topology.withSingle { lab in
       let relay = try Relay(to: lab.initialMaster.endpoint)
@@ -285,7 +285,7 @@ struct RelayTests {
     }
   }
 
-  @Test("A cut in place of the reply: executed; a cut in place of the request: not")
+  @Test("A command runs if its reply is cut, but not if its request is cut")
   func cuts() async throws {
     try await Topology.withSingle { lab in
       let node = lab.initialMaster

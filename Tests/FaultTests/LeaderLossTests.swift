@@ -16,7 +16,7 @@ struct LeaderLossTests {
   }
 
   @Test(
-    "The old master lives and goes on: what the promoted one took meanwhile is listed as lost",
+    "After a rollback to the live old master, writes to the promoted node are reported lost",
     arguments: [true, false])
   func masterAlive(isDemotedSoon: Bool) async throws {
     try await Self.withLab { lab, daemon in
@@ -43,7 +43,7 @@ struct LeaderLossTests {
     }
   }
 
-  @Test("The old master is dead: requests go on, wait for another failover, and go on")
+  @Test("If the old master is dead, requests resume after a second failover")
   func masterDead() async throws {
     try await Self.withLab { lab, daemon in
       let old = lab.initialMaster

@@ -37,7 +37,9 @@ struct LeaderLossTimingTests {
     }
   }()
 
-  @Test("The default loses little and tells all of it, never loses nothing", arguments: losses)
+  @Test(
+    "Early cut-over bounds and reports lost writes, and disabling it avoids the loss",
+    arguments: losses)
   func lost(_ loss: Loss) async throws {
     let options = TopologyOptions {
       $0.failoverTimeoutMilliseconds = 2500

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Start and stop, the socket file, the command line", .faultTest)
 struct LifecycleTests {
-  @Test("A dead daemon's socket is replaced, a live one's and other files never; mode and group")
+  @Test("The socket gets its mode and group, and replaces only a dead daemon's socket")
   func socketFile() async throws {
     try await withDirectory { folder in
       let path = "\(folder.path)/app.sock"
@@ -39,7 +39,7 @@ struct LifecycleTests {
     }
   }
 
-  @Test("A pop whose client has gone takes nothing that is pushed after that")
+  @Test("A disconnected client's blocking pop consumes no later element")
   func abandonedPop() async throws {
     try await withFixed { lab, daemon in
       let worker = try await daemon.connect()
@@ -56,8 +56,7 @@ struct LifecycleTests {
     }
   }
 
-  @Test(
-    "SIGTERM: what is in flight finishes, what waits for data ends without taking any, then exit 0")
+  @Test("SIGTERM finishes in-flight requests, cancels blocking pops and exits with 0")
   func drain() async throws {
     try await withFixed(arguments: setting("shutdown.drainMilliseconds=20000")) { lab, daemon in
       let popper = try await daemon.connect()
@@ -87,7 +86,7 @@ struct LifecycleTests {
     }
   }
 
-  @Test("SIGTERM: what does not end is ended at the deadline, exit 0 all the same")
+  @Test("SIGTERM closes unfinished requests at the drain deadline and still exits with 0")
   func drainDeadline() async throws {
     try await withFixed(arguments: setting("shutdown.drainMilliseconds=300")) { lab, daemon in
       let writer = try await daemon.connect()
@@ -104,7 +103,7 @@ struct LifecycleTests {
     }
   }
 
-  @Test("SIGTERM: nothing that waits for long holds up the end")
+  @Test("Blocked clients, subscribers and lock waiters do not delay a shutdown")
   func drainOfWaiters() async throws {
     try await withFixed(arguments: setting("shutdown.drainMilliseconds=60000")) { lab, daemon in
       try await daemon.waitUntilServing()
@@ -144,7 +143,7 @@ struct LifecycleTests {
   }
 
   @Test(
-    "Wrong settings: exit 78, named with what is allowed",
+    "Invalid settings exit with 78, and the error lists the allowed values",
     arguments: [
       Wrong(arguments: [], says: ["sentinel.addresses", "nothing to connect to"]),
       Wrong(
@@ -176,7 +175,7 @@ struct LifecycleTests {
     }
   }
 
-  @Test("--check-config shows what is in force and where from; --version")
+  @Test("--check-config validates and prints the settings, and --version prints the version")
   func checkConfig() async throws {
     try await withDirectory { folder in
       let file = try folder.write(
@@ -237,7 +236,7 @@ struct LifecycleTests {
 
 @Suite("One fixed Redis", .faultTest)
 struct FixedRedisTests {
-  @Test("It restarts, with a gap and at once: requests wait and go on")
+  @Test("Requests wait through a quick or slow restart of Redis")
   func restart() async throws {
     try await withFixed {
       $0.appendOnly = true
@@ -261,7 +260,7 @@ struct FixedRedisTests {
     }
   }
 
-  @Test("It stays away: NOMASTER after the wait, nothing executed later")
+  @Test("If Redis stays down, a request fails with NOMASTER and never runs later")
   func staysAway() async throws {
     try await withFixed(arguments: setting("failover.waitMilliseconds=500")) { lab, daemon in
       let client = try await daemon.connect()

@@ -27,7 +27,7 @@ extension Daemon {
   }
 }
 
-@Suite("Databases that Redis does not have, or does not let us have", .faultTest)
+@Suite("Missing and forbidden databases", .faultTest)
 struct DatabaseFaultTests {
   private static let outOfRange = RESPValue.error("ERR DB index is out of range")
 
@@ -36,8 +36,8 @@ struct DatabaseFaultTests {
     Int(try await node.info("stats")["total_connections_received"] ?? "") ?? 0
   }
 
-  @Test("redis.database is missing: said once everywhere, no storm, others are served")
-  func missingHome() async throws {
+  @Test("A missing redis.database is logged once, without a reconnect storm, and others work")
+  func missingDefaultDatabase() async throws {
     try await withFixed(
       { $0.extraRedis = ["databases 2"] }, arguments: setting("redis.database=5")
     ) { lab, daemon in
@@ -66,7 +66,7 @@ struct DatabaseFaultTests {
     }
   }
 
-  @Test("sessions.database is missing, and a user without SELECT that is given it later")
+  @Test("Session commands fail while sessions.database is missing or SELECT is forbidden")
   func missingSessions() async throws {
     try await withFixed({ $0.extraRedis = ["databases 1"] }) { _, daemon in
       let client = try await daemon.connect()
@@ -94,8 +94,8 @@ struct DatabaseFaultTests {
     }
   }
 
-  @Test("As many as Redis has, and a client opens connections for few of them")
-  func redisOwnBound() async throws {
+  @Test("Any database can be selected, but one client cannot open connections to all of them")
+  func manyDatabases() async throws {
     try await withFixed({ $0.extraRedis = ["databases 1000"] }) { lab, daemon in
       let client = try await daemon.connect()
       #expect(try await client.command("SELECT", "999") == .simple("OK"))
@@ -114,7 +114,7 @@ struct DatabaseFaultTests {
   }
 }
 
-@Suite("What outlives the daemon", .faultTest)
+@Suite("The state directory", .faultTest)
 struct StateDirectoryTests {
   private struct Kept {
     let lines: [Substring]
@@ -123,7 +123,7 @@ struct StateDirectoryTests {
     }
   }
 
-  @Test("Ends of sessions under load: one writer, the newest list, no ids")
+  @Test("The state file has the latest pending revocations under load, and no session IDs")
   func revocations() async throws {
     let options = TopologyOptions.recommended { $0.replicas = 1 }
     try await withDirectory { folder in
@@ -178,7 +178,7 @@ struct StateDirectoryTests {
     }
   }
 
-  @Test("One directory is for one daemon; one that cannot be used is said, and sessions are served")
+  @Test("A state directory serves one daemon, and an unusable one is logged but not fatal")
   func directory() async throws {
     try await withDirectory { folder in
       let environment = ["STATE_DIRECTORY": folder.path]
@@ -204,7 +204,7 @@ struct StateDirectoryTests {
     }
   }
 
-  @Test("Two daemons on one host, each its own master, end and start independently")
+  @Test("Two daemons on one host stop and start independently")
   func twoDaemons() async throws {
     try await withDirectory { folder in
       try await withFixed { lab, _ in
@@ -238,9 +238,9 @@ struct StateDirectoryTests {
   }
 }
 
-@Suite("The TCP entrance and the socket's file", .faultTest)
+@Suite("The TCP listener and the socket file", .faultTest)
 struct ListenerFaultTests {
-  @Test("Guesses of passwords are slow, on one connection and on many, and told")
+  @Test("Password guesses are throttled and logged, on one connection or many")
   func guesses() async throws {
     try await withDirectory { folder in
       let port = try Listener.freePort()
@@ -274,7 +274,7 @@ struct ListenerFaultTests {
     }
   }
 
-  @Test("Connections that give no password use up nobody's place")
+  @Test("Unauthenticated connections cannot exhaust the connection limit")
   func unauthenticated() async throws {
     try await withDirectory { folder in
       let port = try Listener.freePort()
@@ -309,7 +309,7 @@ struct ListenerFaultTests {
     }
   }
 
-  @Test("The socket's file is removed: told once, made again by SIGHUP, connections stay")
+  @Test("A deleted socket file is logged once and restored by SIGHUP, and connections stay open")
   func removedSocket() async throws {
     try await withFixed { _, daemon in
       let client = try await daemon.connect()
@@ -324,7 +324,7 @@ struct ListenerFaultTests {
     }
   }
 
-  @Test("A renewed certificate is used at once, a broken one is told once")
+  @Test("A renewed certificate is used without a restart, and an invalid one is logged once")
   func renewedCertificate() async throws {
     try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
@@ -367,7 +367,7 @@ struct ListenerFaultTests {
     }
   }
 
-  @Test("A TLS server that closes at once: a line for each way to fail, not for each try")
+  @Test("TLS handshake failures are logged once per cause, not once per attempt")
   func closingServer() async throws {
     let listener = try Listener()
     let isOver = Latch()

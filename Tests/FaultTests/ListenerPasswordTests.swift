@@ -5,9 +5,9 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("What some clients need besides", .faultTest)
+@Suite("Listener passwords, command rewrites and keyspace notifications", .faultTest)
 struct ListenerPasswordTests {
-  @Test("Over TCP: only with the password, which may change, and across a failover")
+  @Test("TCP clients need the current password and stay connected through a failover")
   func tcp() async throws {
     try await withDirectory { folder in
       let port = try Listener.freePort()
@@ -63,7 +63,7 @@ struct ListenerPasswordTests {
     }
   }
 
-  @Test("A listener that cannot be had is said so, and bad settings name the key")
+  @Test("An occupied port or invalid listener setting fails with an error that names the key")
   func refusedListeners() async throws {
     try await withDirectory { folder in
       let taken = try Listener()
@@ -88,8 +88,7 @@ struct ListenerPasswordTests {
     }
   }
 
-  @Test(
-    "Repairs: a time for SET without one; what is deleted stays deleted, also on the next master")
+  @Test("Command rewrites add a missing TTL and keep deleted keys deleted across a failover")
   func rewrites() async throws {
     let settings = setting(
       "repairs.ttlPrefixes=sess:", "repairs.ttlSeconds=60", "repairs.tombstonePrefixes=sess:",
@@ -136,8 +135,8 @@ struct ListenerPasswordTests {
     #expect(replies.last == .array([.simple("OK"), .integer(0)]))
   }
 
-  @Test("A mark ends by itself, and the key is as any other")
-  func marksEnd() async throws {
+  @Test("A key can be written again after its tombstone expires")
+  func tombstoneExpires() async throws {
     let settings = setting("repairs.tombstonePrefixes=sess:", "repairs.tombstoneSeconds=1")
     try await withFixed(arguments: settings) { _, daemon in
       let client = try await daemon.connect()
@@ -151,7 +150,7 @@ struct ListenerPasswordTests {
     }
   }
 
-  @Test("Keyspace notifications: one setting opens them, and the next master notifies too")
+  @Test("commands.keyspaceEvents enables notifications, which continue after a failover")
   func keyspaceEvents() async throws {
     try await withLab(arguments: setting("commands.keyspaceEvents=true")) { lab, daemon in
       let app = try await daemon.connect()

@@ -20,7 +20,7 @@ struct LostReplyTests {
     }
   }
 
-  @Test("By class: once is UNCERTAIN, absolute and settling are sent again")
+  @Test("Idempotent commands are retried, and non-idempotent ones return UNCERTAIN")
   func classes() async throws {
     try await withRelay { node, relay, daemon in
       let client = try await daemon.connect()
@@ -52,7 +52,7 @@ struct LostReplyTests {
     }
   }
 
-  @Test("A pipeline cut in its middle: each reply in its place, nothing twice")
+  @Test("An interrupted pipeline keeps its reply order and applies no write twice")
   func pipeline() async throws {
     try await withRelay { node, relay, daemon in
       let client = try await daemon.connect()
@@ -70,7 +70,7 @@ struct LostReplyTests {
     }
   }
 
-  @Test("replay: strict answers UNCERTAIN for what settles")
+  @Test("replay: strict returns UNCERTAIN for commands that are idempotent only in effect")
   func strict() async throws {
     try await Topology.withSingle { lab in
       let relay = try Relay(to: lab.initialMaster.endpoint)
@@ -105,7 +105,7 @@ struct LostReplyTests {
     }
   }
 
-  @Test("Half-open: the connection is given up after its time, and the request sent again")
+  @Test("A half-open connection times out, and its idempotent request is retried")
   func halfOpen() async throws {
     try await withRelay { node, relay, daemon in
       let client = try await daemon.connect()
@@ -128,7 +128,7 @@ struct LostReplyTests {
     }
   }
 
-  @Test("Bytes of a given-up connection that arrive late never win over a newer write")
+  @Test("Late bytes from a stale connection never overwrite a newer write")
   func lateBytes() async throws {
     try await Topology.withSingle { lab in
       let node = lab.initialMaster
@@ -165,7 +165,7 @@ struct LostReplyTests {
     }
   }
 
-  @Test("After UNCERTAIN, a write by any road waits until the lost connection is ended")
+  @Test("After UNCERTAIN, a transaction waits until the stale connection is killed")
   func uncertainThenTransaction() async throws {
     try await Topology.withSingle { lab in
       let node = lab.initialMaster

@@ -9,7 +9,7 @@ import Testing
 /// A seed fixes what the clients send. What the servers answer also depends on the order in which
 /// the daemon's requests arrive.
 @Suite(
-  "Nonsense from all sides: the daemon lives, and answers", .faultTest(.cpuBound),
+  "The daemon survives malformed traffic from clients and servers", .faultTest(.cpuBound),
   .fullTier)
 struct MalformedTrafficTests {
   /// A fifth of the Redis replies are nonsense with this seed.

@@ -6,7 +6,7 @@ import Testing
 
 /// What `INFO` and `CONFIG GET` tell is the master's, and what an operator opens works as at Redis
 /// itself.
-@Suite("What the daemon tells of its master is true", .faultTest)
+@Suite("INFO, CONFIG GET and administrative commands on a real master", .faultTest)
 struct MasterInfoTests {
   private static let evicting = ["maxmemory 200mb", "maxmemory-policy allkeys-lru"]
 
@@ -20,7 +20,7 @@ struct MasterInfoTests {
   }
 
   /// Sidekiq, BullMQ and Horizon warn of lost jobs by these.
-  @Test("A master that evicts is seen to")
+  @Test("INFO and CONFIG GET show the master's eviction policy")
   func eviction() async throws {
     try await withFixed({ $0.extraRedis = Self.evicting }) { lab, daemon in
       let client = try await daemon.connect()
@@ -62,7 +62,7 @@ struct MasterInfoTests {
     }
   }
 
-  @Test("Counts are the host's, over all shards")
+  @Test("Client and command counts cover all workers")
   func counts() async throws {
     try await withFixed(arguments: setting("pool.shards=3")) { _, daemon in
       try await daemon.waitUntilServing()
@@ -93,7 +93,7 @@ struct MasterInfoTests {
     }
   }
 
-  @Test("Without a master INFO answers at once, and leaves out what nobody knows")
+  @Test("Without a master, INFO replies immediately and omits unknown fields")
   func withoutMaster() async throws {
     try await withFixed { lab, daemon in
       try await daemon.waitUntilServing()
@@ -112,7 +112,7 @@ struct MasterInfoTests {
     }
   }
 
-  @Test("redis-cli --stat shows what is")
+  @Test("redis-cli --stat shows correct statistics")
   func stat() async throws {
     try await withDirectory { folder in
       try await withFixed { _, daemon in
@@ -176,7 +176,7 @@ struct MasterInfoTests {
     }
   }
 
-  @Test("With profile permissive both are Redis' own")
+  @Test("The permissive profile passes INFO and CONFIG through to Redis")
   func permissive() async throws {
     try await withFixed(
       { $0.extraRedis = Self.evicting }, arguments: setting("commands.profile=permissive")

@@ -18,7 +18,7 @@ struct NameTests {
   }
 
   @Test(
-    "DNS dies at the web host, then the master is killed: the addresses of before are used",
+    "A failover during a DNS outage uses cached addresses",
     arguments: [false, true])
   func outage(isSilent: Bool) async throws {
     let silent = isSilent ? try SilentResolver() : nil

@@ -16,7 +16,7 @@ struct NemesisTests {
   private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
 
   @Test(
-    "Whatever breaks: nothing twice, nothing of another's, nothing lost without a reason",
+    "Random faults cause no duplicate write, crossed reply or unexplained loss",
     .fullTier,
     arguments: TestRun.seeds([], regressions: TestRun.isLong ? regressions : [regressions[0]]))
   func mixtures(seed: UInt64) async throws {

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Operators do things behind Sentinel's back", .faultTest)
 struct OperatorFaultTests {
-  @Test("A bare FAILOVER: writes wait until the sentinels have understood, and none is lost")
+  @Test("After FAILOVER on the master itself, writes wait for Sentinel and none is lost")
   func bareFailover() async throws {
     // Sentinel takes a master that says "slave" for down after this and twice its info period.
     let arguments = setting("failover.waitMilliseconds=30000")
@@ -51,7 +51,7 @@ struct OperatorFaultTests {
     }
   }
 
-  @Test("CLIENT PAUSE WRITE makes Sentinel replace a living master: nothing is lost by it")
+  @Test("No write is lost if CLIENT PAUSE WRITE makes Sentinel replace a live master")
   func pauseLong() async throws {
     try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -103,7 +103,7 @@ struct OperatorFaultTests {
     }
   }
 
-  @Test("All replicas at priority 0: nobody is promoted, said soon; the master's return ends it")
+  @Test("With all replicas at priority 0, requests fail early until the master returns")
   func nobodyToPromote() async throws {
     let options = TopologyOptions.quickToFailOver {
       $0.appendOnly = true

@@ -6,9 +6,9 @@ import TestSupport
 import Testing
 
 /// What a website can do without must not end what it cannot.
-@Suite("Parts that sessions do not need", .faultTest)
+@Suite("The optional metrics and TCP listeners", .faultTest)
 struct OptionalServiceTests {
-  @Test("The port of metrics.listen is taken: sessions are served, and figures once it is free")
+  @Test("If the metrics port is in use, requests are served and metrics start once it is free")
   func metricsPort() async throws {
     let taken = Held<Listener?>(try Listener())
     let port = try #require(taken.value?.port)
@@ -38,8 +38,8 @@ struct OptionalServiceTests {
     }
   }
 
-  @Test("Who asks for figures again and again, and reads none, is cut off")
-  func unreadFigures() async throws {
+  @Test("A client that requests metrics without reading them is disconnected")
+  func unreadMetrics() async throws {
     // Nobody listens there once it is known.
     let port = try Listener().port
     try await withFixed(arguments: setting("metrics.listen=127.0.0.1:\(port)")) { _, daemon in
@@ -57,8 +57,7 @@ struct OptionalServiceTests {
     }
   }
 
-  @Test(
-    "Other hosts read the figures with TLS and a password, and no others; nobody takes all places")
+  @Test("The metrics listener enforces TLS, its password and a connection limit")
   func openMetrics() async throws {
     try await withDirectory { folder in
       let certificates = try await Certificates(in: folder)
@@ -108,7 +107,7 @@ struct OptionalServiceTests {
     }
   }
 
-  @Test("The socket of metrics.listen is another daemon's: it stays that one's")
+  @Test("Another daemon's metrics socket is not replaced")
   func metricsSocket() async throws {
     try await withDirectory { folder in
       let path = "\(folder.path)/metrics.sock"
@@ -128,7 +127,7 @@ struct OptionalServiceTests {
     }
   }
 
-  @Test("A port of tcp.address that is taken is an error at the start: an entrance was asked for")
+  @Test("Startup fails if the port of tcp.address is in use")
   func tcpPort() async throws {
     let taken = try Listener()
     try await withDirectory { folder in

@@ -4,11 +4,11 @@ import RedisLab
 import Testing
 
 /// Partitions are made by relays that tell who connects.
-@Suite("The network is cut in two", .faultTest)
+@Suite("Network partitions", .faultTest)
 struct PartitionTests {
   private static let relayed = TopologyOptions.quickToFailOver { $0.relayed = true }
 
-  @Test("Cut off from the master alone: requests wait, then go on; nobody fails over")
+  @Test("Cut off from only the master: requests wait and resume without a failover")
   func fromMaster() async throws {
     let arguments = setting("redis.commandTimeoutMilliseconds=700")
     try await withLab(.recommended { $0.relayed = true }, arguments: arguments) { lab, daemon in
@@ -33,7 +33,7 @@ struct PartitionTests {
     }
   }
 
-  @Test("Cut off from the master alone, for longer than requests wait: NOMASTER says why")
+  @Test("Cut off from only the master past the deadline: NOMASTER names the node")
   func fromMasterForLong() async throws {
     let arguments = setting(
       "redis.commandTimeoutMilliseconds=500", "failover.waitMilliseconds=1500")
@@ -58,7 +58,7 @@ struct PartitionTests {
     }
   }
 
-  @Test("Cut off with the master and one sentinel: what only that side had is lost, no more")
+  @Test("Isolated with the master and one sentinel: only writes to that side are lost")
   func minority() async throws {
     try await withLab(Self.relayed, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -86,9 +86,7 @@ struct PartitionTests {
     }
   }
 
-  @Test(
-    "The same with min-replicas-to-write: writes wait for the other side, none is lost but by Redis' count"
-  )
+  @Test("Isolated with the master: min-replicas-to-write bounds the loss, and later writes wait")
   func minorityWithMinReplicas() async throws {
     let options = TopologyOptions.quickToFailOver {
       $0.relayed = true
@@ -138,7 +136,7 @@ struct PartitionTests {
     }
   }
 
-  @Test("Cut off from two of three sentinels: the third one's word and ROLE are enough")
+  @Test("Cut off from two of three sentinels: the third one's report and ROLE are enough")
   func fromMostSentinels() async throws {
     try await withLab(Self.relayed, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -163,7 +161,7 @@ struct PartitionTests {
     }
   }
 
-  @Test("Cut off from all sentinels while they fail over: the old master's end is said, not hidden")
+  @Test("Cut off from all sentinels during a failover: requests fail with NOMASTER")
   func fromAllSentinels() async throws {
     try await withLab(Self.relayed, arguments: setting("failover.waitMilliseconds=4000")) {
       lab, daemon in
@@ -186,8 +184,7 @@ struct PartitionTests {
     }
   }
 
-  @Test(
-    "Half-open: the master's host falls silent for all; connections are given up, requests go on")
+  @Test("If the master's host drops all packets, requests continue on the new master")
   func halfOpenMaster() async throws {
     try await withLab(Self.relayed) { lab, daemon in
       let old = lab.initialMaster

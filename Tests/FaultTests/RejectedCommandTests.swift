@@ -7,7 +7,7 @@ import Testing
 
 /// A real Redis that refuses commands: what it did not execute is tried until it does, and then
 /// executed once.
-@Suite("Redis refuses what it is asked", .faultTest)
+@Suite("Commands that Redis rejects", .faultTest)
 struct RejectedCommandTests {
   /// How a Redis is brought to refuse, and how that ends.
   struct Refusal: Sendable, CustomStringConvertible {
@@ -60,7 +60,7 @@ struct RejectedCommandTests {
   ]
 
   @Test(
-    "Not executed: a read, an absolute write and a once command wait, and are done once",
+    "Rejected reads and writes, idempotent or not, wait and then run once",
     arguments: refusals)
   func waits(_ refusal: Refusal) async throws {
     try await Self.withRedis { node, daemon in
@@ -104,7 +104,7 @@ struct RejectedCommandTests {
     }
   }
 
-  @Test("At its client limit: no connection can be made, all wait until one can")
+  @Test("Requests wait while Redis is at maxclients")
   func clientLimit() async throws {
     try await Self.withRedis { node, daemon in
       let clients = try await Clients(daemon)
@@ -120,7 +120,7 @@ struct RejectedCommandTests {
     }
   }
 
-  @Test("Refused until the deadline: Redis' own words, and nothing was executed")
+  @Test("A command rejected until its deadline returns Redis's error and has no effect")
   func untilDeadline() async throws {
     try await Self.withRedis(arguments: setting("failover.waitMilliseconds=1000")) { node, daemon in
       try await node.order(["CONFIG", "SET", "min-replicas-to-write", "1"])
@@ -145,7 +145,7 @@ struct RejectedCommandTests {
     }
   }
 
-  @Test("OOM is the app's own matter: passed through at once; reads and deletes go on")
+  @Test("OOM errors pass through immediately, and reads and deletes still work")
   func outOfMemory() async throws {
     try await Self.withRedis { node, daemon in
       let clients = try await Clients(daemon)

@@ -53,7 +53,7 @@ struct RenewedSecretTests {
     }
   }
 
-  @Test("A password's file is emptied, then gone: new connections go on with what it held")
+  @Test("New connections use the last password if its file is emptied or deleted")
   func password() async throws {
     try await withDirectory { folder in
       let file = try folder.write("password", "redis-secret-1")

@@ -3,9 +3,9 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("A master that was given up comes back", .faultTest)
+@Suite("A former or restarted master returns", .faultTest)
 struct ReturningMasterTests {
-  @Test("Restarted after its replacement, it says master for seconds: nobody uses it")
+  @Test("A replaced master is not used although it restarts with the master role")
   func saysMaster() async throws {
     try await withLab { lab, daemon in
       let old = lab.initialMaster
@@ -53,7 +53,7 @@ struct ReturningMasterTests {
   }
 
   /// It is about to be replaced, or not: nobody knows yet.
-  @Test("Started again with its data just as it is missed: what it answers then is not lost")
+  @Test("A master that restarts with its data right at +sdown loses no later write")
   func atSubjectivelyDown() async throws {
     try await withLab(.quickToFailOver { $0.appendOnly = true }, setup: .builtInDefaults) {
       lab, daemon in
@@ -77,8 +77,8 @@ struct ReturningMasterTests {
     }
   }
 
-  @Test("Restarted empty before anyone missed it: all goes on with what is there now")
-  func emptyAtOnce() async throws {
+  @Test("A master that restarts empty before +sdown stays in use")
+  func emptyBeforeSubjectivelyDown() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 5000 }
     try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let master = lab.initialMaster
@@ -97,8 +97,8 @@ struct ReturningMasterTests {
     }
   }
 
-  @Test("There and back: A, B, A; the links of A's first time are not used in its second")
-  func thereAndBack() async throws {
+  @Test("A failback to the first master starts a new generation and loses no write")
+  func failback() async throws {
     let options = TopologyOptions.recommended { $0.replicas = 1 }
     try await withLab(options) { lab, daemon in
       let (first, second) = (lab.nodes[0], lab.nodes[1])

@@ -3,9 +3,9 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("Sentinels that are behind, forged or without memory", .faultTest)
+@Suite("Stale, forged and reset sentinels", .faultTest)
 struct RogueSentinelTests {
-  @Test("One is left behind with the old master, both within reach: the higher epoch counts")
+  @Test("The higher epoch wins over a partitioned sentinel that reports the old master")
   func stale() async throws {
     try await withLab(.quickToFailOver { $0.relayed = true }, setup: .builtInDefaults) {
       lab, daemon in
@@ -50,7 +50,7 @@ struct RogueSentinelTests {
     }
   }
 
-  @Test("Frozen across a failover, then thawed: what it still believes moves nobody")
+  @Test("Stale reports from a sentinel that was frozen during a failover are ignored")
   func thawed() async throws {
     try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -103,7 +103,7 @@ struct RogueSentinelTests {
     }
   }
 
-  @Test("One names another master by the same epoch: the majority counts, and without one nobody")
+  @Test("Conflicting masters with the same epoch need a majority")
   func equalEpoch() async throws {
     try await withRogue { lab, rogue in
       let seeds = [

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Sentinels fail in the middle of their work", .faultTest)
 struct SentinelFaultTests {
-  @Test("All in TILT when the master dies: requests wait until they are well")
+  @Test("Requests wait if all sentinels are in TILT mode when the master dies")
   func tilt() async throws {
     try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -37,7 +37,7 @@ struct SentinelFaultTests {
     }
   }
 
-  @Test("Seldom polled, they are heard all the same: subscriptions stay")
+  @Test("Subscriptions stay open with a long poll interval")
   func seldomPolled() async throws {
     try await withLab(arguments: setting("sentinel.pollMilliseconds=30000")) { lab, daemon in
       try await daemon.waitUntilServing(lab.initialMaster)
@@ -56,7 +56,7 @@ struct SentinelFaultTests {
     }
   }
 
-  @Test("The leader is held up by a replica that cannot follow: nobody waits for its last word")
+  @Test("Requests resume while the leader still waits for a partitioned replica")
   func heldLeader() async throws {
     let options = TopologyOptions.quickToFailOver {
       $0.relayed = true
@@ -94,8 +94,8 @@ struct SentinelFaultTests {
     }
   }
 
-  @Test("One gives up a failover; once all is well again the master dies: a pause")
-  func givenUpBefore() async throws {
+  @Test("An earlier aborted failover does not make requests fail in a later crash")
+  func crashAfterAbortedFailover() async throws {
     let options = TopologyOptions.quickToFailOver { $0.failoverTimeoutMilliseconds = 2000 }
     try await withLab(options, setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -129,7 +129,7 @@ struct SentinelFaultTests {
   /// Two leaders that both reconfigure replicas can make each replica follow the other, leaving
   /// no master for half a minute. To rule that out, the second leader learns the first one's epoch,
   /// as it would in an election, and the first one is paused until the second one has a result.
-  @Test("Two are told to fail over at nearly the same time: one of them wins, writes wait for it")
+  @Test("With two concurrent failovers, writes follow the winner and any loss is reported")
   func twoLeaders() async throws {
     try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -176,7 +176,7 @@ struct SentinelFaultTests {
     }
   }
 
-  @Test("One address stands for all of them: whoever leads a failover is heard")
+  @Test("With all sentinels behind one address, a failover by any leader is followed")
   func balancedAddress() async throws {
     try await Topology.with { lab in
       try await lab.shortenSentinelTimers()

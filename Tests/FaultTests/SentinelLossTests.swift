@@ -78,7 +78,7 @@ struct SentinelLossTests {
     }
   }
 
-  @Test("Two of three sentinels dead, then the master: no failover can come, said soon")
+  @Test("Without a quorum, requests fail early after the master dies")
   func quorumLost() async throws {
     try await withLab(.quickToFailOver(), arguments: setting("failover.waitMilliseconds=20000")) {
       lab, daemon in

@@ -4,9 +4,9 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("Sentinels are told anew what to monitor", .faultTest)
+@Suite("Reconfigured and replaced sentinels", .faultTest)
 struct SentinelReconfigurationTests {
-  @Test("SENTINEL REMOVE and MONITOR on one: nothing changes")
+  @Test("SENTINEL REMOVE and MONITOR on one sentinel change nothing")
   func one() async throws {
     try await withLab { lab, daemon in
       let history = try await Load.on(daemon) { load in
@@ -23,7 +23,7 @@ struct SentinelReconfigurationTests {
     }
   }
 
-  @Test("On all: the epoch begins anew; then the master is moved by hand, and followed")
+  @Test("A manual change of master is followed after all sentinels reset their epochs")
   func all() async throws {
     try await withLab(setup: .builtInDefaults) { lab, daemon in
       let old = lab.initialMaster
@@ -69,7 +69,7 @@ struct SentinelReconfigurationTests {
 
   /// Sentinel never forgets who is gone, and a majority is counted of all that it knows.
   @Test(
-    "Replaced for good, one or all of them; then the master's host dies: a pause",
+    "A crash only pauses requests after one or all sentinels were replaced",
     arguments: TestRun.cases([3], long: [1]))
   func replaced(count: Int) async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = Self.timeoutMilliseconds }

@@ -14,7 +14,7 @@ struct ServerCommandsTests {
   /// Answered by closing the connection, so that a browser cannot send commands.
   private static let traps: Set<String> = ["POST", "HOST:"]
 
-  @Test("are those that were recorded of its version, and no other version has more")
+  @Test("match the recorded list for its version, or are all known if there is no list")
   func recorded() async throws {
     let options = TopologyOptions {
       $0.replicas = 0

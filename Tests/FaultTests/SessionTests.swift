@@ -63,7 +63,7 @@ private struct SessionClient: Sendable {
   }
 }
 
-@Suite("Native sessions through the daemon", .faultTest)
+@Suite("Session commands through the daemon", .faultTest)
 struct SessionTests {
   private static func each(
     _ count: Int, on daemon: Daemon,
@@ -202,7 +202,7 @@ struct SessionTests {
   }
 
   @Test(
-    "One successor each, logouts that stay, limits that hold, while the master is killed",
+    "Regenerations, logouts and session limits stay correct while the master is killed",
     .timeLimit(.minutes(30)))
   func racesUnderFailover() async throws {
     try await withLab { lab, daemon in
@@ -273,7 +273,7 @@ struct SessionTests {
 
   /// A bound session takes the script after the plain reads: what was sent behind must come after
   /// it.
-  @Test("A pipeline is answered in order, also where a read takes a second look")
+  @Test("A pipeline stays in order even if a read needs a second round trip")
   func pipelinedReads() async throws {
     try await withFixed { _, daemon in
       let session = try await SessionClient.connect(daemon)
@@ -289,7 +289,7 @@ struct SessionTests {
     }
   }
 
-  @Test("A wait for a lock ends when it is over, also where nothing else happens on the host")
+  @Test("A lock wait times out promptly on an idle host")
   func quietWait() async throws {
     try await withFixed { _, daemon in
       let holder = try await SessionClient.connect(daemon)

@@ -6,7 +6,7 @@ import Testing
 
 @Suite("A frozen master wakes up with requests that it has not read", .faultTest)
 struct StaleConnectionFaultTests {
-  @Test("No failover: what a given-up connection still holds never wins over a newer write")
+  @Test("Without a failover, a stale connection's requests never overwrite a newer write")
   func unreadBytes() async throws {
     let options = TopologyOptions {
       $0.replicas = 1
@@ -74,7 +74,7 @@ struct StaleConnectionFaultTests {
     return (own.flatMap { Int64($0) } ?? .max, replicas.compactMap { Int64($0) })
   }
 
-  @Test("Its requests were given up, sent again to the promoted one, and it wakes up as a replica")
+  @Test("After a failover, the old master's unread requests never overwrite a newer write")
   func afterFailover() async throws {
     let arguments = setting("redis.commandTimeoutMilliseconds=600")
     try await withLab(.quickToFailOver(), arguments: arguments) { lab, daemon in

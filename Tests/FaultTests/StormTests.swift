@@ -17,10 +17,10 @@ struct StormTests {
     $0.downAfterMilliseconds = 1000
   }
 
-  @Test("Three in a row, planned, killed, frozen: no error, and only what was told is lost")
+  @Test("A switchover, a crash and a freeze in a row cause no error or unexpected loss")
   func three() async throws { try await storm(of: 3) }
 
-  @Test("Twenty: no descriptor leaks, memory stays flat", .longTier)
+  @Test("Twenty failovers leak no descriptors or memory", .longTier)
   func twenty() async throws { try await storm(of: 20) }
 
   private func storm(of count: Int) async throws {

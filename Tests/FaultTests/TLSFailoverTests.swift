@@ -4,7 +4,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-@Suite("The master dies or freezes under load, with TLS to everybody", .faultTest)
+@Suite("The master dies or freezes under load, with TLS to all servers", .faultTest)
 struct TLSFailoverTests {
   /// A topology in which everyone speaks TLS, and a daemon that follows it.
   private func withTLS(

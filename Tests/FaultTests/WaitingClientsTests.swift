@@ -3,7 +3,7 @@ import RESP
 import RedisLab
 import Testing
 
-@Suite("A crowd waits through the switch", .faultTest)
+@Suite("Many clients wait through a failover", .faultTest)
 struct WaitingClientsTests {
   private static let count = 500
 

@@ -21,7 +21,7 @@ struct ClusterNemesisTests {
   }
 
   @Test(
-    "The same while a shard is added and removed", .fullTier,
+    "Random faults while a shard is added and removed", .fullTier,
     arguments: TestRun.seeds([2]))
   func scaling(seed: UInt64) async throws {
     try await ClusterNemesis(seed: seed, scales: true).run()

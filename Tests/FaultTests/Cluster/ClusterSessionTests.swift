@@ -29,7 +29,7 @@ extension ClusterApp {
   }
 }
 
-@Suite("Native sessions and locks on a cluster", .faultTest)
+@Suite("Session commands and locks on a cluster", .faultTest)
 struct ClusterSessionTests {
   private static let patientLogouts = setting("sessions.confirmationMilliseconds=10000")
   private static let plainIDs = patientLogouts + setting("sessions.idStorage=plain")

@@ -22,7 +22,7 @@ struct DifferentialTests {
   @Test("Subscriptions, with messages of another client")
   func subscribers() async throws { try await Self.check(.subscribers, count: 105) }
 
-  @Test("With profile permissive: CONFIG, DEBUG, ACL, FLUSHALL and their kin")
+  @Test("Administrative commands with the permissive profile: CONFIG, DEBUG, ACL, FLUSHALL")
   func administration() async throws { try await Self.check(.administration, count: 63) }
 
   @Test(arguments: [SequenceKind.data, .transactions])

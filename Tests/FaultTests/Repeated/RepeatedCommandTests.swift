@@ -11,7 +11,7 @@ import Testing
 /// A reply is lost, another client writes, and the command runs again: what comes of it must be
 /// what comes of running it once, before the other's write or after it.
 @Suite(
-  "Commands that are sent again", .faultTest(.cpuBound), .fullTier)
+  "Retried commands", .faultTest(.cpuBound), .fullTier)
 struct RepeatedCommandTests {
   /// They leave no data; BITFIELD is sent again where it only reads.
   private static let notTried: Set<String> = ["SCRIPT|LOAD", "FUNCTION|LOAD", "BITFIELD"]
@@ -26,7 +26,7 @@ struct RepeatedCommandTests {
     TestRun.seeds(1...count, regressions: regressions, exploring: 19 * count)
   }
 
-  @Test("Each repeatable row of the table, on a Redis: twice is once")
+  @Test("Each retryable write in the command table is idempotent on a real Redis")
   func rows() async throws {
     try await Topology.withSingle { lab in
       let node = lab.initialMaster
@@ -72,7 +72,7 @@ struct RepeatedCommandTests {
       ? nil : "the reply is \(reply), not \(first.replies[0]) or \(second.replies[1])"
   }
 
-  @Test("Two writes of one client that are both sent again, on a Redis: twice is once")
+  @Test("Each retryable pair of writes is idempotent on a real Redis")
   func pairs() async throws {
     try await Topology.withSingle { lab in
       let node = lab.initialMaster
@@ -99,9 +99,7 @@ struct RepeatedCommandTests {
     }
   }
 
-  @Test(
-    "Any write through the daemon, its reply cut and another client's write before the cut: once, or UNCERTAIN"
-  )
+  @Test("A write that loses its reply and races with another takes effect once or is UNCERTAIN")
   func throughTheDaemon() async throws {
     try await Self.cut { rig, seed in
       let example = RepeatedCase(seed: seed)
@@ -111,7 +109,7 @@ struct RepeatedCommandTests {
   }
 
   @Test(
-    "A pipeline of two through the daemon, its replies cut: each ran once, or is UNCERTAIN",
+    "Two pipelined commands that lose their replies each take effect once or are UNCERTAIN",
     arguments: [false, true])
   func pipelines(isTransaction: Bool) async throws {
     try await Self.cut { rig, seed in
