@@ -16,7 +16,7 @@ import Testing
       "SESSION.\($0) completed"
     }
 
-  @Test func nothingThatAClientSendsEndsTheDaemon() async {
+  @Test func noClientInputCrashesDaemon() async {
     let regressions: [UInt64] = [
       176_732_764_499_357,  // Reads before a waiting write were retried without a pause.
       // These three failed in hour-long runs.
@@ -46,7 +46,7 @@ import Testing
   }
 
   /// The same events give the same bytes, or a seed that failed would not fail again.
-  @Test func aSeedSaysTheSameTwice() async {
+  @Test func sameSeedProducesSameTranscript() async {
     for seed in TestRun.seeds(1...(TestRun.isFull ? 40 : 10)) {
       await Task.yield()
       let runs = (0..<2).map { _ in

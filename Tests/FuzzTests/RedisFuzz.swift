@@ -191,7 +191,7 @@ final class RedisFuzz {
 }
 
 @Suite struct RedisFuzzTests {
-  @Test func nothingThatRedisSaysEndsTheDaemon() async {
+  @Test func noRedisReplyCrashesDaemon() async {
     let regressions: [UInt64] = [
       226_248_278_270_247  // A command counter fell below zero, and the next command trapped.
     ]

@@ -230,7 +230,7 @@ final class SentinelFuzz {
 }
 
 @Suite struct SentinelFuzzTests {
-  @Test func nothingThatASentinelSaysEndsTheDaemon() async {
+  @Test func noSentinelReplyCrashesDaemon() async {
     let required = [
       "sentinelPolled", "nodeProbed", "announced", "malformed poll reply", "malformed probe reply",
       "masterSwitched", "fenceRaised", "fenceLifted", "failoverStarted", "staleMasterRefused",
