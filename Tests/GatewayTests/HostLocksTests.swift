@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct HostLocksTests {
   /// A parent has connected and ended, and its child takes the lock. No process has this id.
-  @Test func aDriversLockOnAnInheritedConnectionIsTheConnections() {
+  @Test func driverLockOnInheritedConnectionHasConnectionScope() {
     let locks = HostLocks(LockConfiguration(), sessions: SessionConfiguration())
     let client = ClientID(slot: 0, serial: 1)
     var lock = HeldLock(

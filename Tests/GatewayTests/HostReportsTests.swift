@@ -18,7 +18,7 @@ import Testing
     return timeline
   }
 
-  @Test func whatIsOverSurvivesARestart() async throws {
+  @Test func reportsSurviveRestart() async throws {
     let folder = try TestDirectory()
     let began = Int64(time(nil)) * 1000
     func life(_ body: (HostReports) async -> Void) async throws {

@@ -39,7 +39,7 @@ import Testing
   }
 
   @Test(arguments: Kind.allCases)
-  func whoReadsSlowlyGetsAll(_ kind: Kind) async throws {
+  func slowReaderReceivesAllReplies(_ kind: Kind) async throws {
     try await ListenerRig.with({ $0.lingerMilliseconds = Self.lingerMilliseconds }) { rig in
       let client = try await Self.client(kind, rig)
       client.write(Self.request)
@@ -48,7 +48,7 @@ import Testing
   }
 
   @Test(arguments: Kind.allCases)
-  func whatItStillSendsCostsItNothing(_ kind: Kind) async throws {
+  func trailingInputDoesNotTruncateReplies(_ kind: Kind) async throws {
     try await ListenerRig.with({ $0.lingerMilliseconds = Self.lingerMilliseconds }) { rig in
       let client = try await Self.client(kind, rig)
       client.write(Self.request + Array(repeating: Array("PING\r\n".utf8), count: 1000).joined())
@@ -57,7 +57,7 @@ import Testing
   }
 
   @Test(arguments: Kind.allCases)
-  func whoSendsNoMoreGetsAll(_ kind: Kind) async throws {
+  func halfClosedClientReceivesAllReplies(_ kind: Kind) async throws {
     try await ListenerRig.with({ $0.lingerMilliseconds = Self.lingerMilliseconds }) { rig in
       let client = try await Self.client(kind, rig)
       client.write(Self.request)
@@ -67,7 +67,7 @@ import Testing
   }
 
   @Test(arguments: Kind.allCases)
-  func whoReadsNothingIsClosed(_ kind: Kind) async throws {
+  func clientThatNeverReadsIsClosed(_ kind: Kind) async throws {
     try await ListenerRig.with({ $0.lingerMilliseconds = 200 }) { rig in
       let client = try await Self.client(kind, rig)
       client.write(Self.request)
@@ -78,7 +78,9 @@ import Testing
 
   /// As most drivers do with a pipeline: whoever stopped reading from them would wait for ever.
   @Test(arguments: [(count: 20, bytes: 300 << 10), (count: 12, bytes: 4 << 20)])
-  func whoWritesAllBeforeReadingGetsAll(_ pipeline: (count: Int, bytes: Int)) async throws {
+  func clientThatWritesWholePipelineFirstReceivesAllReplies(_ pipeline: (count: Int, bytes: Int))
+    async throws
+  {
     try await ListenerRig.with { rig in
       let client = try PlainClient(path: try rig.openSocket())
       let echo =
@@ -107,7 +109,7 @@ import Testing
 
   /// phpredis answers `false` where a write fails, as for a key that does not exist.
   @Test(arguments: Kind.allCases)
-  func whoWritesAsTheDaemonStopsFindsTheEndAndNoFailedWrite(_ kind: Kind) async throws {
+  func clientSeesEOFButNoWriteErrorDuringShutdown(_ kind: Kind) async throws {
     try await ListenerRig.with({ $0.leaveMilliseconds = 3_600_000 }) { rig in
       let client = try await Self.client(kind, rig)
       client.write(Array("PING\r\n".utf8))
@@ -122,7 +124,7 @@ import Testing
   }
 
   /// The next daemon goes on where this one ended, in the middle of a request.
-  @Test func whoIsHandedOverNoticesNothing() async throws {
+  @Test func handedOverConnectionResumesPartialRequest() async throws {
     let handedOver = Mutex<[(CInt, ConnectionState)]>([])
     func change(_ configuration: inout GatewayConfiguration) {
       configuration.handOversMax = 10
@@ -147,7 +149,7 @@ import Testing
     }
   }
 
-  @Test func withTLSTooWhoReadsSlowlyGetsAll() async throws {
+  @Test func slowTLSReaderReceivesAllReplies() async throws {
     try await ListenerRig.with({ $0.lingerMilliseconds = 400 }) { rig in
       let context = try await rig.makeContext()
       let port = try await rig.openTCP { context }
@@ -165,7 +167,7 @@ import Testing
   private static let ping = Array("PING\r\nQUIT\r\n".utf8)
   private static let pong = "+PONG\r\n+OK\r\n".utf8.count
 
-  @Test func theyKeepNobodyOut() async throws {
+  @Test func stalledHandshakesDoNotBlockOtherClients() async throws {
     try await ListenerRig.with({ $0.handshakesMax = 32 }) { rig in
       let context = try await rig.makeContext()
       let port = try await rig.openTCP { context }
@@ -183,7 +185,7 @@ import Testing
     }
   }
 
-  @Test func anHonestBurstIsServed() async throws {
+  @Test func burstOfValidHandshakesIsServed() async throws {
     // A busy machine takes its time for so many.
     try await ListenerRig.with({ $0.handshakeMilliseconds = 120_000 }) { rig in
       let context = try await rig.makeContext()
@@ -210,7 +212,7 @@ import Testing
     return port
   }
 
-  @Test func addressesAreTheKernelsWord() throws {
+  @Test func readsListeningAddressFromDescriptor() throws {
     let path = "\(folder).sock"
     let unix = try UnixListener.open(path: path, mode: 0o600, group: nil, backlog: 1)
     let (four, six) = (try listen("127.0.0.1"), try? listen("::1"))
@@ -227,7 +229,7 @@ import Testing
     #expect(ListeningAddress(of: -1) == .unknown)
   }
 
-  @Test func eachHasItsKind() throws {
+  @Test func distinguishesUnixAndTCPSockets() throws {
     let path = "\(folder).sock"
     let unix = try UnixListener.open(path: path, mode: 0o600, group: nil, backlog: 1)
     let tcp = try listen("127.0.0.1")
@@ -266,7 +268,7 @@ import Testing
     #expect(error?.description.contains("any local user could connect") == true)
   }
 
-  @Test func aSocketThatIsHandedOverIsServedWithTheTCPEntrancesRules() async throws {
+  @Test func inheritedTCPSocketUsesListenersPasswordAndTLS() async throws {
     try await ListenerRig.with({
       $0.proxy.guarded = [.tcp]
       $0.proxy.password = { _ in "s3cret" }
@@ -316,7 +318,7 @@ import Testing
 
 /// What workers share.
 @Suite struct HostStatisticsTests {
-  @Test func aRefusedDatabaseIsOneLineForTheHost() {
+  @Test func refusedDatabaseIsLoggedOnceAcrossWorkers() {
     let databases = RefusedDatabases()
     var notes: [GatewayNote] = []
     func note(_ reason: String?, _ worker: Int) {
@@ -335,7 +337,7 @@ import Testing
     #expect(notes.count == 3 && notes.last == .databaseBack(3) && databases.refused.isEmpty)
   }
 
-  @Test func oneShardSpeaksForAll() async throws {
+  @Test func clientIDsAndCountsSpanAllWorkers() async throws {
     try await ListenerRig.with({ $0.workerCount = 4 }) { rig in
       let path = try rig.openSocket()
       let clients = try (0..<12).map { _ in try PlainClient(path: path) }

@@ -4,26 +4,26 @@ import Testing
 @testable import Gateway
 
 @Suite struct PlacementTests {
-  @Test func oneShardServesAll() {
+  @Test func singleWorkerServesAllClients() {
     let placement = Placement(workerCount: 1)
     for _ in 0..<5 { #expect(placement.chooseWorker(acceptedBy: 0) == 0) }
   }
 
-  @Test func theyAreSpreadWhoeverAccepts() {
+  @Test func spreadsClientsEvenlyAcrossWorkers() {
     let placement = Placement(workerCount: 3)
     var counts = [0, 0, 0]
     for _ in 0..<30 { counts[placement.chooseWorker(acceptedBy: 1)] += 1 }
     #expect(counts == [10, 10, 10])
   }
 
-  @Test func withEqualCountsWhoAcceptsServes() {
+  @Test func acceptingWorkerWinsTies() {
     let placement = Placement(workerCount: 2)
     #expect(placement.chooseWorker(acceptedBy: 1) == 1)
     placement.clientGone(1)
     #expect(placement.chooseWorker(acceptedBy: 0) == 0)
   }
 
-  @Test func whereSomeLeaveOthersCome() {
+  @Test func newClientsGoToLeastLoadedWorker() {
     let placement = Placement(workerCount: 2)
     for _ in 0..<8 { _ = placement.chooseWorker(acceptedBy: 0) }
     for _ in 0..<3 { placement.clientGone(1) }

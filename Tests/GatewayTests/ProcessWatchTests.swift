@@ -34,7 +34,7 @@ import Testing
 
   /// Its descriptors' numbers are somebody else's by then: eight bytes would go into their
   /// connection.
-  @Test func aSecondStopWritesIntoNobodysDescriptor() {
+  @Test func secondStopDoesNotWriteToReusedDescriptor() {
     for _ in 0..<100 {
       let watch = ProcessWatch(countMax: 10) { _ in }
       watch.stop()
@@ -53,7 +53,7 @@ import Testing
     }
   }
 
-  @Test func tellsOfTheEndOfAProcess() throws {
+  @Test func reportsProcessExit() throws {
     let ended = Ended()
     let watch = ProcessWatch(countMax: 10) { key in ended.keys.withLock { $0.append(key) } }
     defer { watch.stop() }
@@ -69,7 +69,7 @@ import Testing
     #expect(watch.key(of: first) == nil, "it is gone")
   }
 
-  @Test func thereIsALimit() throws {
+  @Test func limitsNumberOfWatchedProcesses() throws {
     let watch = ProcessWatch(countMax: 1) { _ in }
     defer { watch.stop() }
     let (first, second) = (try sleeper(), try sleeper())

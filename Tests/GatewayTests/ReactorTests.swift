@@ -131,7 +131,7 @@ private struct Pair: Sendable {
   }
 
   /// Whoever comes while the thread is waking up must not be left to its next tick.
-  @Test(.timeLimit(.minutes(5))) func noTaskIsLeftBehind() async throws {
+  @Test(.timeLimit(.minutes(5))) func concurrentTasksMissNoWakeup() async throws {
     let pair = try await Pair.make(tickMilliseconds: 3_600_000)
     await withTaskGroup(of: Void.self) { tasks in
       for _ in 0..<3 {
@@ -153,7 +153,7 @@ private struct Pair: Sendable {
     pair.reactor.stop()
   }
 
-  @Test func whatWasAskedBeforeItsEndIsDone() async throws {
+  @Test func runsTasksSubmittedBeforeStop() async throws {
     let pair = try await Pair.make()
     let isDone = Mutex(false)
     pair.reactor.execute { isDone.withLock { $0 = true } }
@@ -163,7 +163,7 @@ private struct Pair: Sendable {
     pair.reactor.execute { Issue.record("it has ended") }
   }
 
-  @Test func whatIsNotTakenAtOnceIsSentLater() async throws {
+  @Test func buffersOutputUntilSocketIsWritable() async throws {
     let pair = try await Pair.make()
     try await pair.on { rig in
       for _ in 0..<100 {
@@ -182,7 +182,7 @@ private struct Pair: Sendable {
   }
 
   /// It may hold something that others wait for.
-  @Test func whoIsNotReadAndGoesIsNoticed() async throws {
+  @Test func detectsDisconnectWhileReadingIsPaused() async throws {
     let pair = try await Pair.make()
     try await pair.on { $0.socket?.setReading(false) }
     pair.send(3_000)
@@ -193,7 +193,7 @@ private struct Pair: Sendable {
     pair.reactor.stop()
   }
 
-  @Test func whatCameMeanwhileIsReadLater() async throws {
+  @Test func readsPendingInputWhenReadingResumes() async throws {
     let pair = try await Pair.make()
     try await pair.on { $0.socket?.setReading(false) }
     pair.send(3_000)
@@ -202,7 +202,7 @@ private struct Pair: Sendable {
     pair.reactor.stop()
   }
 
-  @Test func halfAnEndIsNotTheWhole() async throws {
+  @Test func distinguishesHalfCloseFromClose() async throws {
     let pair = try await Pair.make()
     pair.send(10)
     shutdown(pair.other, CInt(SHUT_WR))
@@ -216,7 +216,7 @@ private struct Pair: Sendable {
 
   /// Whoever has left a reply unread does not know what it said.
   @Test(arguments: [true, false], [true, false])
-  func whatWasLeftUnreadIsKnown(isRead: Bool, isReading: Bool) async throws {
+  func detectsPeerClosingWithUnreadData(isRead: Bool, isReading: Bool) async throws {
     let pair = try await Pair.make()
     try await pair.on { rig in
       rig.socket?.setReading(isReading)
@@ -229,7 +229,7 @@ private struct Pair: Sendable {
     pair.reactor.stop()
   }
 
-  @Test func aFailedWriteShowsAsTheEnd() async throws {
+  @Test func failedWriteIsReportedAsClose() async throws {
     let pair = try await Pair.make()
     try await pair.on { $0.socket?.setReading(false) }
     close(pair.other)

@@ -31,7 +31,7 @@ import Testing
     #expect(!gathers(turns(every: 20, 1), clients: 1))
   }
 
-  @Test func manyThatComeAFewAtATimeGather() {
+  @Test func batchesFrequentSmallArrivals() {
     #expect(gathers(turns(every: 40, 2)))
     #expect(gathers(turns(every: 30, 1)))
   }
@@ -41,17 +41,17 @@ import Testing
     #expect(gathers(turns(every: 30, 2), clients: 20))
   }
 
-  @Test func manyClientsThatSeldomAskDoNotWait() { #expect(!gathers(turns(every: 100, 2))) }
+  @Test func infrequentRequestsDoNotWait() { #expect(!gathers(turns(every: 100, 2))) }
 
-  @Test func manyThatComeTogetherDoNot() { #expect(!gathers(turns(every: 100, 50))) }
+  @Test func largeBatchesDoNotWait() { #expect(!gathers(turns(every: 100, 50))) }
 
-  @Test func whoeverComesAfterAQuietTimeDoesNotWait() {
+  @Test func requestAfterIdlePeriodDoesNotWait() {
     #expect(!gathers(turns(every: 40, 2) + [(25_000, 1)]))
   }
 
-  @Test func aTurnOfRepliesDoesNotWait() {
+  @Test func iterationWithOnlyRepliesDoesNotWait() {
     #expect(!gathers(turns(every: 40, 2), askedAt: 20_000))
   }
 
-  @Test func nothingHappenedYet() { #expect(!RequestPace().isGathering(0)) }
+  @Test func doesNotBatchInitially() { #expect(!RequestPace().isGathering(0)) }
 }

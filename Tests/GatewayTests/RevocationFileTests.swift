@@ -54,7 +54,7 @@ import Testing
   }
 
   @Test(arguments: [true, false])
-  func whatOpensASessionIsNeverWritten(hasPlainIDs: Bool) {
+  func neverWritesUsableSessionIDs(hasPlainIDs: Bool) {
     defer { unlink(path) }
     let (session, key) = (Self.hash, Array("k1:PHPREDIS_SESSION:cookie".utf8))
     let revocation = PendingRevocation(
@@ -78,7 +78,7 @@ import Testing
     #expect(file.load().first?.isRetryable == true)
   }
 
-  @Test func theFileHasABoundAndTheNewestStay() {
+  @Test func sizeLimitKeepsNewestRevocations() {
     defer { unlink(path) }
     let revocations = (0..<20).map { PendingRevocation(members: [Self.hash + [UInt8($0)]]) }
     let line = RevocationFile.line(revocations[0]).line.count
@@ -97,7 +97,7 @@ import Testing
     )
   }
 
-  @Test func oneEndOfManySessionsThrowsOutNoOther() {
+  @Test func largeRevocationDoesNotEvictOthers() {
     defer { unlink(path) }
     let victim = PendingRevocation(members: [Self.hash])
     let many = PendingRevocation(members: (0..<100).map { Self.hash + [$0] }, epoch: Self.epoch)
@@ -110,7 +110,7 @@ import Testing
     #expect(file.load().last?.epoch == Self.epoch)
   }
 
-  @Test func ofAFileThatIsTooLongWhatFitsIsRead() {
+  @Test func readsOversizedFileUpToLimit() {
     defer { unlink(path) }
     let revocations = (0..<20).map { PendingRevocation(members: [Self.hash + [UInt8($0)]]) }
     var file = RevocationFile(path: path)
@@ -120,7 +120,7 @@ import Testing
   }
 
   @Test(arguments: ["x", "-", "- zz", "- abc", "ab:cd 00", "ab:cd:ef:01 00", "", "- hxy"])
-  func aBadLineCostsOnlyItself(_ line: String) {
+  func skipsOnlyMalformedLine(_ line: String) {
     for version in 1...2 {
       defer { unlink(path) }
       let good = PendingRevocation(members: [[1, 2]])
@@ -171,7 +171,7 @@ import Testing
     PendingRevocation(members: [Array("s:\(number)".utf8)])
   }
 
-  @Test func manyThreadsAtATimeLeaveTheNewestListAndNoWord() async throws {
+  @Test func concurrentUpdatesSaveLatestListWithoutWarnings() async throws {
     defer { removeDirectory() }
     let revocations = try makeRevocations()
     await withTaskGroup(of: Void.self) { tasks in
@@ -195,7 +195,7 @@ import Testing
     #expect(notes.all == [])
   }
 
-  @Test func aFailureAndItsEndAreToldOnce() async throws {
+  @Test func saveFailureAndRecoveryAreLoggedOnce() async throws {
     defer { removeDirectory() }
     let revocations = try makeRevocations()
     // Nothing can be written under this name.
@@ -214,7 +214,7 @@ import Testing
     #expect(RevocationFile(path: "\(folder)/denials").load().count == 40)
   }
 
-  @Test func plainIDsOfAnEarlierVersionDoNotStay() async throws {
+  @Test func removesPlainIDsSavedByEarlierVersion() async throws {
     defer { removeDirectory() }
     let revocations = try makeRevocations()
     let text = "holdfast-denials 1\n- 733a6964\n"
@@ -228,7 +228,7 @@ import Testing
     #expect(kept.map(\.members) == [[]] && kept.map(\.handles) == left.map(\.handles))
   }
 
-  @Test func aDirectoryIsForOneDaemon() throws {
+  @Test func stateDirectoryIsLockedExclusively() throws {
     defer { removeDirectory() }
     mkdir(folder, 0o700)
     let first = try StateDirectory(folder)

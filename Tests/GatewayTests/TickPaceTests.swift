@@ -23,26 +23,26 @@ struct TickPaceTests {
     return pause
   }
 
-  @Test func itRestsOnlyAfterATickWithoutEvents() {
+  @Test func usesIdleIntervalOnlyAfterTickWithoutEvents() {
     #expect(Self.pause(after: 1) == 100)
     #expect(Self.pause(after: 2) == 2000)
     #expect(Self.pause(after: 9, mayRest: false) == 100)
     #expect(Self.pause(after: 9, isRestless: true) == 20)
   }
 
-  @Test func silentLinksAreLookedAtInTime() {
+  @Test func ticksOftenEnoughForIdleLinkChecks() {
     #expect(Self.pause(after: 2, checkIdle: 1000) == 500)
     #expect(Self.pause(after: 2, checkIdle: 0) == 100)
   }
 
-  @Test func aHurryBringsTheNextTickForward() {
+  @Test func expeditingBringsNextTickForward() {
     var pace = TickPace()
     pace.ticked(isRestless: false, mayRest: false, checkIdleMilliseconds: 5000, nowMilliseconds: 0)
     for now: Int64 in [10, 25] { pace.expedite(nowMilliseconds: now) }
     #expect(pace.nextMilliseconds == 30)
   }
 
-  @Test func anEventEndsTheRest() {
+  @Test func eventEndsIdleInterval() {
     var pace = TickPace()
     for _ in 0..<2 {
       pace.ticked(isRestless: false, mayRest: true, checkIdleMilliseconds: 5000, nowMilliseconds: 0)
@@ -56,7 +56,7 @@ struct TickPaceTests {
 
 /// A process is gone for good once every worker has told so.
 struct SettlingProcessesTests {
-  @Test func theLastShardSettlesIt() {
+  @Test func processSettlesAfterLastWorker() {
     var settling = SettlingProcesses()
     settling.gone(7, workerCount: 3)
     settling.gone(8, workerCount: 1)
