@@ -6,7 +6,7 @@ import Testing
 @Suite struct SessionCookieTests {
   private let id = String(repeating: "ab", count: 32)
 
-  @Test func rendersAllThatProtectsIt() throws {
+  @Test func rendersSecurityAttributes() throws {
     let id = try #require(SessionID(id))
     let closing = try SessionCookie()
     #expect(
@@ -20,7 +20,7 @@ import Testing
     #expect(try !SessionCookie(isSecure: false).header(for: id).contains("Secure"))
   }
 
-  @Test func rendersWhereItIsSent() throws {
+  @Test func rendersDomainAndCrossSiteAttributes() throws {
     let id = try #require(SessionID(id))
     let embedded = try SessionCookie(
       domain: "shop.example.net", sameSite: .none, isPartitioned: true)
@@ -30,7 +30,7 @@ import Testing
         + "; Partitioned")
   }
 
-  @Test func findsItsIDAmongTheOthers() throws {
+  @Test func findsSessionIDAmongOtherCookies() throws {
     let cookie = try SessionCookie()
     let known = SessionID(id)
     let cases: [([String], SessionID?)] = [
@@ -42,7 +42,7 @@ import Testing
     for (headers, expected) in cases { #expect(cookie.id(in: headers) == expected, "\(headers)") }
   }
 
-  @Test func refusesWhatBrowsersDrop() {
+  @Test func rejectsAttributesThatBrowsersWouldDrop() {
     #expect(throws: SessionCookie.Mistake.secure) {
       try SessionCookie(sameSite: .none, isSecure: false)
     }
@@ -80,7 +80,7 @@ import Testing
   @Test(arguments: [
     "", "ab", String(repeating: "AB", count: 32), String(repeating: "zz", count: 32),
   ])
-  func onlyWhatHoldfastMakesIsAnID(_ text: String) {
+  func rejectsMalformedSessionIDs(_ text: String) {
     #expect(SessionID(text) == nil)
   }
 

@@ -56,7 +56,7 @@ private func connections(_ daemon: Daemon) async throws -> Int {
 
 @Suite("HoldfastClient and a real daemon")
 struct DaemonTests {
-  @Test("A session's life")
+  @Test("A session is created, read, updated, regenerated and revoked")
   func life() async throws {
     try await withClient { client, _ in
       let made = try await client.create(
@@ -90,7 +90,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("A waiting lock holds up nobody; the lock is freed whatever happens")
+  @Test("A lock wait blocks no other request, and a lock is released if its body throws")
   func locks() async throws {
     try await withClient { client, _ in
       let id = try await client.create([1]).id
@@ -114,7 +114,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("Who loses the lock is cancelled: another may hold it by then")
+  @Test("Losing a lock cancels its body")
   func lostLock() async throws {
     try await withClient { client, _ in
       let id = try await client.create([1]).id
@@ -127,7 +127,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("A daemon that hangs while the lock is to be extended: its body is cancelled in time")
+  @Test("A lock's body is cancelled if the daemon hangs during a renewal")
   func hungDaemon() async throws {
     try await withClient { client, daemon in
       let id = try await client.create([1]).id
@@ -146,7 +146,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("A daemon that hangs is not asked a second time")
+  @Test("A request to a hung daemon is not retried")
   func hungOnce() async throws {
     try await withClient { client, daemon in
       let id = try await client.create([1]).id
@@ -164,7 +164,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("A closed client stays closed, and nobody waits on")
+  @Test("Closing a client fails pending and later requests")
   func closes() async throws {
     try await withClient { client, daemon in
       let id = try await client.create([1]).id
@@ -180,7 +180,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("A cancelled request ends at once, and others go on")
+  @Test("A cancelled request ends immediately, and later requests work")
   func cancelledRequest() async throws {
     try await withClient { client, daemon in
       let id = try await client.create([1]).id
@@ -205,7 +205,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("A cancelled wait for a lock ends at once, and its late lock is freed")
+  @Test("A cancelled lock wait ends immediately, and a late grant is released")
   func cancelledWait() async throws {
     try await withClient { client, daemon in
       let id = try await client.create([1]).id
@@ -221,8 +221,8 @@ struct DaemonTests {
     }
   }
 
-  @Test("A cancelled wait for a lock gives its place to others")
-  func cancelledWaitsPlace() async throws {
+  @Test("A cancelled lock wait no longer counts toward lockWaitersMax")
+  func cancelledWaitFreesCapacity() async throws {
     try await withClient { client, daemon in
       let other = newClient(of: daemon) { $0.lockWaitersMax = 1 }
       let held = try await client.create([1]).id
@@ -238,7 +238,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("A request's round trips: none, one, two")
+  @Test("A request needs no round trip without session access, one to read and two to update")
   func roundTrips() async throws {
     try await withClient { client, daemon in
       func counted(_ body: (RequestScope) async throws -> Void, _ id: SessionID?) async throws
@@ -279,7 +279,7 @@ struct DaemonTests {
     }
   }
 
-  @Test("An unknown id is never adopted; conflicts are told or merged; login gives another id")
+  @Test("A scope ignores unknown IDs, reports or merges conflicts, and changes the ID at login")
   func scopes() async throws {
     try await withClient { client, _ in
       let planted = try #require(SessionID(String(repeating: "ab", count: 32)))
@@ -367,7 +367,7 @@ struct DaemonTests {
     await #expect(throws: HoldfastError.self) { try await client.activeCount() }
   }
 
-  @Test("The README's example is this code, and counts")
+  @Test("The manual's example matches the compiled code and counts visits")
   func readme() async throws {
     let text = try Project.text("Sources/Documentation/reference/session-commands.md")
     let section = try #require(text.components(separatedBy: "## Client examples").last)

@@ -4,7 +4,7 @@ import Testing
 @testable import HoldfastClient
 
 @Suite struct DurationTests {
-  @Test func whatIsTooLongIsLongAndNoRisk() {
+  @Test func clampsOutOfRangeDurations() {
     let (near, far) = (Duration.milliseconds(1500), Duration.seconds(9_223_372_036_854_775))
     #expect(near.milliseconds == 1500 && near.wholeSeconds == 2)
     #expect(Duration.seconds(-5).milliseconds == 0)

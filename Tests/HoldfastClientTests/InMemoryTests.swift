@@ -21,7 +21,7 @@ import Testing
     try await session.setValue(cart)
   }
 
-  @Test func aRequestIsWrittenAtItsEndAndOnlyWhereItWentWell() async throws {
+  @Test func savesSessionOnlyIfRequestSucceeds() async throws {
     let sessions = InMemorySessions()
     let first = RequestScope(sessions, id: nil)
     try await first.run { try await add("tea") }
@@ -37,7 +37,7 @@ import Testing
     #expect(await sessions.count == 1, "a visitor who has nothing to keep has no session")
   }
 
-  @Test func aLoginGivesAnotherIDAndAnEndIsAnEnd() async throws {
+  @Test func loginChangesIDAndDestroyedIDCannotBeReused() async throws {
     let sessions = InMemorySessions()
     let old = try await sessions.create([1], SessionOptions()).id
     let scope = RequestScope(sessions, id: old)
@@ -54,7 +54,7 @@ import Testing
     }
   }
 
-  @Test func aLoginIsCountedAlsoWhereThereWasNoSession() async throws {
+  @Test func countsLoginWithoutExistingSession() async throws {
     let sessions = InMemorySessions()
     let expired = try #require(SessionID(String(repeating: "ab", count: 32)))
     for id in [nil, expired] {
@@ -66,7 +66,7 @@ import Testing
     #expect(try await sessions.countLogin(of: "ann", isGood: false) == (2, 1))
   }
 
-  @Test func aRequestBesideALoginLeavesTheNewCookieAlone() async throws {
+  @Test func requestConcurrentWithLoginKeepsNewCookie() async throws {
     let sessions = InMemorySessions()
     let cookie = try SessionCookie(maxAgeSeconds: 60)
     let old = try await sessions.create([1]).id
@@ -89,7 +89,7 @@ import Testing
     #expect(await cookie.header(after: second) == cookie.header(for: id))
   }
 
-  @Test func anEndedSessionsCookieStaysForAParallelLogin() async throws {
+  @Test func expiredSessionCookieIsDeletedOnlyByDestroy() async throws {
     let sessions = InMemorySessions()
     let cookie = try SessionCookie()
     let expired = try #require(SessionID(String(repeating: "cd", count: 32)))
@@ -101,7 +101,7 @@ import Testing
     #expect(await cookie.header(after: leaver) == cookie.deletion)
   }
 
-  @Test func aDoubleLoginKeepsWhatTheVisitorHad() async throws {
+  @Test func duplicateLoginKeepsVisitorData() async throws {
     let sessions = InMemorySessions()
     let old = try await sessions.create([5]).id
     let scopes = [RequestScope(sessions, id: old), RequestScope(sessions, id: old)]
@@ -114,7 +114,7 @@ import Testing
     }
   }
 
-  @Test func underALockAWriteIsMadeOrRefused() async throws {
+  @Test func lockedWriteSucceedsOrThrows() async throws {
     let sessions = InMemorySessions()
     let id = try await sessions.create([1]).id
     await #expect(throws: HoldfastError.noSession(.unknown)) {
@@ -131,7 +131,7 @@ import Testing
   }
 
   /// The app keeps its login in the data, and names no user.
-  @Test func anotherIDDoesNotUndoALogout() async throws {
+  @Test func regenerationDoesNotUndoLogout() async throws {
     let sessions = InMemorySessions()
     let id = try await sessions.create([1]).id
     let scope = RequestScope(sessions, id: id)
@@ -181,7 +181,7 @@ import Testing
     #expect(try await cookie.header(after: scope) == cookie.header(for: #require(await scope.id)))
   }
 
-  @Test func aFormerIDLeadsToItsSessionButNotAfterALogin() async throws {
+  @Test func previousIDResolvesUntilLogin() async throws {
     let sessions = InMemorySessions()
     let first = try await sessions.create([1]).id
     let second = try await sessions.regenerate(first).id
@@ -197,7 +197,7 @@ import Testing
     #expect(try await sessions.countLogin(of: "ann", isGood: true) == (2, 0))
   }
 
-  @Test func whatALockedBodyLeavesBehindIsNotWrittenWithoutTheLock() async throws {
+  @Test func discardsChangesOfFailedLockBody() async throws {
     let sessions = InMemorySessions()
     let id = try await sessions.create([1]).id
     let scope = RequestScope(sessions, id: id)

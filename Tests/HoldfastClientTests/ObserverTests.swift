@@ -10,7 +10,7 @@ import Testing
     let reports = Mutex<[CommandReport]>([])
   }
 
-  @Test func isToldOfACommandThatFailed() async throws {
+  @Test func observerReceivesFailedCommand() async throws {
     let notes = Notes()
     var configuration = HoldfastClient.Configuration()
     configuration.path = "/nowhere/holdfast.sock"
