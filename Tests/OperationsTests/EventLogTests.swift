@@ -25,7 +25,7 @@ struct EventLogTests {
     #expect(log.entries(since: 1500, count: 3).isEmpty)
   }
 
-  @Test func allAreCountedAlsoThoseThatAreLeftOut() {
+  @Test func countsRateLimitedEvents() {
     let log = Self.log()
     for _ in 0..<1000 { log.post(JournalEvent(.clientRefused, "x")) }
     #expect(log.leftOutCount > 0 && log.counts == [.clientRefused: 1000])
@@ -34,13 +34,13 @@ struct EventLogTests {
     #expect(snapshot.metrics.contains("\nholdfast_events_total{event=\"client-refused\"} 1000\n"))
   }
 
-  @Test func whatIsForDevelopersAloneIsNotKept() {
+  @Test func doesNotKeepDebugEvents() {
     let log = Self.log()
     log.post(JournalEvent(.started, "x", priority: .debug))
     #expect(log.entries(since: 0, count: 10).isEmpty)
   }
 
-  @Test func whoeverWatchesIsTold() throws {
+  @Test func pushesEventsToWatchers() throws {
     let log = Self.log()
     let pushed = Mutex<[RESPValue]>([])
     log.pushing { value in pushed.withLock { $0.append(value) } }

@@ -10,7 +10,7 @@ struct ExaminationTests {
   /// Asked at 10,000 ms, answered by 12,000: its clock may have been anything between.
   @Test(arguments: [
     (9_000, -1_000), (10_000, 0), (11_000, 0), (12_000, 0), (12_700, 700),
-  ]) func aSlowAnswerIsNoSkew(server: Int64, skew: Int64) {
+  ]) func slowReplyIsNotClockSkew(server: Int64, skew: Int64) {
     var report = DeploymentFacts.Server(host: "10.0.0.1", port: 6379)
     report.readInfo(.text("server_time_usec:\(server * 1000)\r\n"), asked: 10_000, now: 12_000)
     #expect(report.skewMilliseconds == skew)
@@ -26,7 +26,7 @@ struct ExaminationTests {
       }
   }
 
-  @Test func aCommandThatIsNotThereIsNoMissingPermission() {
+  @Test func absentCommandIsNotMissingPermission() {
     let answers = Self.answers([
       "WAIT": Self.denied, "EVALSHA": Self.absent, "SLAVEOF": Self.absent, "CONFIG": Self.denied,
     ])
@@ -36,7 +36,7 @@ struct ExaminationTests {
     #expect(node.mayPublishAsSentinel == false && node.permissionsNotAsked == nil)
   }
 
-  @Test func anErrorOfAnotherKindIsNoAnswer() {
+  @Test func unexpectedErrorLeavesPermissionsUnknown() {
     let text = "ERR Unknown subcommand or wrong number of arguments for 'DRYRUN'."
     for (answers, reason) in [([RESPValue.error(text), .error(text)], text), ([], "no answer")] {
       var node = DeploymentFacts.Server(host: "10.0.0.1", port: 6379)

@@ -11,7 +11,7 @@ import Testing
 @testable import Proxy
 
 struct MetricTests {
-  @Test func aFigureIsListedOnceAndNamedByItsKind() {
+  @Test func metricNamesAreUniqueAndFollowConventions() {
     let names = Metric.all.map(\.name)
     #expect(Set(names).count == names.count)
     for metric in Metric.all {
@@ -25,7 +25,7 @@ struct MetricTests {
   @Test(arguments: [
     "config/monitoring/prometheus-alerts.yml", "config/monitoring/grafana-dashboard.json",
   ])
-  func rulesAndPanelsAreAboutFiguresThatThereAre(file: String) throws {
+  func alertsAndDashboardsUseOnlyExistingMetrics(file: String) throws {
     let names = Set(Metric.all.map(\.name))
     let words = try Project.text(file)
       .split { !$0.isLetter && !$0.isNumber && $0 != "_" }
@@ -37,7 +37,7 @@ struct MetricTests {
     }
   }
 
-  @Test func whatIsNotKnownIsLeftOut() {
+  @Test func omitsUnknownValues() {
     var snapshot = Snapshot()
     #expect(!snapshot.metrics.contains("holdfast_sessions_active"))
     #expect(!snapshot.metrics.contains("holdfast_requests_total"))
@@ -51,21 +51,21 @@ struct MetricTests {
   }
 
   /// Prometheus sees the rise of a counter, and not its appearance.
-  @Test func whatHasNotHappenedIsCounted() {
+  @Test func eventCountersStartAtZero() {
     let metrics = Snapshot().metrics
     for event in Event.allCases {
       #expect(metrics.contains("\nholdfast_events_total{event=\"\(event.name)\"} 0\n"))
     }
   }
 
-  @Test func theProcessIsKnownByItsUse() {
+  @Test func readsProcessResourceUsage() {
     let facts = ProcessFacts.now
     #expect(facts.residentBytes > 1 << 20 && facts.userSeconds + facts.systemSeconds > 0)
     #expect((3...OpenFiles.countMax).contains(OpenFiles.count))
     #expect((1_500_000_000...4_000_000_000).contains(ProcessFacts.startSeconds))
   }
 
-  @Test func waitsAreToldByWhatWasWaitedFor() {
+  @Test func waitsAreLabeledByReason() {
     var snapshot = Snapshot()
     for wait: Int64 in [1, 10, 11, 1_350, 40_000, -5] { snapshot.counts.waits.add(wait, .master) }
     snapshot.counts.waits.add(150, .fence)
@@ -119,7 +119,7 @@ struct MetricTests {
           + "holdfast_links{use=\"spare\",state=\"ready\"} 1\n"))
   }
 
-  @Test func lostLinksAreToldByTheReason() {
+  @Test func lostLinksAreLabeledByReason() {
     var snapshot = Snapshot()
     let events: [LinkEvent] = [
       .closed, .closed, .connectFailed, .notMaster(role: "slave"), .ready,

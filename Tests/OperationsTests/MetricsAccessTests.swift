@@ -25,7 +25,7 @@ struct MetricsAccessTests {
     #expect(Self.admits(authorization) == isRight)
   }
 
-  @Test func whoSaysNothingIsAdmittedWhereThereIsNoPassword() {
+  @Test func admitsAnonymousRequestOnlyWithoutPassword() {
     #expect(!Self.admits(nil))
     #expect(MetricsAccess().admits(HTTPHeaders()))
   }

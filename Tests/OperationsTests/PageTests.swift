@@ -16,7 +16,7 @@ struct PageTests {
     return snapshot
   }
 
-  @Test func onlyWhoServesIsReady() {
+  @Test func isReadyOnlyWhileServing() {
     let serving = Self.snapshot(.serving(isProvisional: false))
     #expect(Page.ready.answer(serving).code == 200)
     for state in [MasterView.State.waiting(reason: "refused"), .hopeless(reason: "refused")] {
@@ -55,7 +55,7 @@ struct PageTests {
     (.serving(isProvisional: true), "Serving, failover unconfirmed", "warning"),
     (.waiting(reason: "x"), "Waiting for a master", "warning"),
     (.hopeless(reason: "x"), "No master", "bad"),
-  ]) func thePageBeginsWithWhatIs(state: MasterView.State, words: String, tone: String) {
+  ]) func headingShowsCurrentState(state: MasterView.State, words: String, tone: String) {
     let text = Page.status.answer(Self.snapshot(state)).text
     #expect(text.contains("<h1 class=\"\(tone)\">\(words)</h1>"))
     #expect(!text.contains("<script"))
@@ -92,7 +92,7 @@ struct PageTests {
     #expect(text.components(separatedBy: "<circle").count == 5)
   }
 
-  @Test func whatOthersSayIsNoMarkup() {
+  @Test func escapesUntrustedText() {
     let text = Page.status.answer(Self.snapshot(.waiting(reason: "<script>alert(1)</script>"))).text
     #expect(text.contains("&lt;script&gt;alert(1)") && !text.contains("<script"))
   }

@@ -17,7 +17,7 @@ struct ReadBarrierTests {
   }
 
   /// As when the process is paused in a task, and a failover begins meanwhile.
-  @Test func whatCameWhileTheLoopRanTasksIsReadFirst() async throws {
+  @Test func pendingInputIsReadBeforeBarrierPasses() async throws {
     let loop = MultiThreadedEventLoopGroup.singleton.next()
     let (order, heard) = AsyncStream.makeStream(of: String.self)
     let barrier = ReadBarrier(on: loop) { heard.yield("passed") }

@@ -44,7 +44,7 @@ struct ReloaderTests {
     var lastEvent: Event? { events.entries(since: 0, count: 1).last?.event.kind }
   }
 
-  @Test func whatCanChangeDoesAndTheRestIsNamed() async throws {
+  @Test func appliesReloadableSettingsAndListsThoseNeedingRestart() async throws {
     let rig = try Rig("pool: {shards: 2}\n")
     try rig.change("pool: {shards: 3}\nfailover: {waitMilliseconds: 7}\n")
     let answer = await rig.reloader().reload(askedBy: "uid 7").dictionary
@@ -78,7 +78,7 @@ struct ReloaderTests {
   }
 
   /// Who has edited the file must not read there that it is in force.
-  @Test func whatIsShownIsInForce() async throws {
+  @Test func showsActiveAndPendingValuesSeparately() async throws {
     let rig = try Rig("pool: {shards: 2}\n")
     func line(_ key: String) -> [String?] {
       let lines = (rig.live.answer.elements ?? []).compactMap(\.dictionary)
@@ -97,7 +97,7 @@ struct ReloaderTests {
   }
 
   /// The daemon serves on, and would not start again: that must stay in sight.
-  @Test func refusedSettingsAreATroubleUntilTheyAreTaken() async throws {
+  @Test func rejectedSettingsAreReportedUntilReloadSucceeds() async throws {
     let rig = try Rig("")
     let reloader = rig.reloader()
     try rig.change("such: 1\n")
@@ -122,7 +122,7 @@ struct ReloaderTests {
     #expect(rig.lastEvent == .configurationRefused)
   }
 
-  @Test func whatCannotBePutToWorkIsNotInForce() async throws {
+  @Test func keepsOldSettingsIfApplyingFails() async throws {
     let rig = try Rig("")
     let before = rig.live.current
     try rig.change("failover: {waitMilliseconds: 7}\n")

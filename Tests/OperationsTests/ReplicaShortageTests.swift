@@ -21,7 +21,7 @@ import Testing
     return ReplicaShortage(TrackerStatus(view: view), durability, after: last)
   }
 
-  @Test func itSaysWhatHappensToWritesAndNamesTheMaster() {
+  @Test func messageNamesMasterAndEffectOnWrites() {
     #expect(
       shortage(available: 0, minReplicas: 0)?.trouble.text
         == "writes are unprotected: no replica of 10.0.0.1:6379 is in sync")

@@ -23,7 +23,7 @@ struct StatusTests {
       (.waiting(reason: "it is loading"), "waiting", "it is loading"),
       (.hopeless(reason: "no replica"), "no-master", "no replica"),
     ] as [(MasterView.State, String, String)])
-  func theMastersStateAndItsReason(state: MasterView.State, word: String, reason: String) throws {
+  func reportsMasterStateAndReason(state: MasterView.State, word: String, reason: String) throws {
     var snapshot = Snapshot()
     snapshot.monitor.view = Self.view(state)
     let status = try #require(snapshot.status.dictionary)
@@ -38,7 +38,7 @@ struct StatusTests {
     #expect(Set(named) == Set(known) && named.count == known.count)
   }
 
-  @Test func aFenceIsDatedByItsOwnClock() throws {
+  @Test func reportsNonNegativeFenceDuration() throws {
     var snapshot = Snapshot()
     snapshot.nowMilliseconds = 1700
     snapshot.monitor.view = Self.view(
@@ -51,7 +51,7 @@ struct StatusTests {
     #expect(status["fenced-ms"] == .integer(0))
   }
 
-  @Test func itSaysWhenTheNextRequestFails() throws {
+  @Test func reportsTimeUntilNextRequestFails() throws {
     func field(_ name: String, _ change: (inout Snapshot) -> Void) throws -> RESPValue? {
       var snapshot = Snapshot()
       snapshot.nowMilliseconds = 20_000
@@ -75,7 +75,7 @@ struct StatusTests {
       try field("unanswered-ms") { $0.counts.oldestSentMilliseconds = 18_000 } == .integer(2000))
   }
 
-  @Test func aTroubleOfRedisIsShownWhileItLasts() throws {
+  @Test func showsRedisErrorOnlyWhileRecent() throws {
     var snapshot = Snapshot()
     snapshot.monitor.view = Self.view(.serving(isProvisional: false))
     snapshot.counts.trouble = MasterTrouble(text: "OOM no", atMilliseconds: 1000)
@@ -89,7 +89,7 @@ struct StatusTests {
   }
 
   /// A framework's FLUSHDB that fails is seen there, whoever forbids it.
-  @Test func allThatIsAnsweredDeniedIsCounted() throws {
+  @Test func deniedCounterIncludesRefusedCommands() throws {
     var snapshot = Snapshot()
     snapshot.counts.denied = 2
     snapshot.counts.refusedCommands = 3
@@ -105,7 +105,7 @@ struct StatusTests {
 
   /// What the master had is known a second later, and what replicas have ten seconds later: one
   /// that follows is not behind for that.
-  @Test func replicasAreBehindTheFurthestOfThemOrTheMaster() throws {
+  @Test func replicaLagIsRelativeToMostAdvancedReplicaOrMaster() throws {
     var snapshot = Snapshot()
     snapshot.monitor.masterOffset = 150
     snapshot.monitor.replicas = [70, 100, 90, 0].map {
@@ -120,13 +120,13 @@ struct StatusTests {
 
   /// Else its event says that nobody waited.
   @Test(arguments: [(Int64(200), 0, false), (400, 0, true), (400, 1, false), (3000, 1, true)])
-  func aFailoverIsToldOnceThoseWhoWaitedAreCounted(
+  func failoverIsLoggedAfterWaitingRequestsAreCounted(
     milliseconds: Int64, waiting: Int, isTold: Bool
   ) {
     #expect(StatusService.hasStatistics(after: milliseconds, waiting: waiting) == isTold)
   }
 
-  @Test func theLineOfTheServiceManager() {
+  @Test func formatsSystemdStatusLine() {
     var status = TrackerStatus(sentinelsReachable: 2, sentinelsKnown: 3)
     func line(_ state: MasterView.State, fence: Fence? = nil, isFixed: Bool = false) -> String {
       status.view = Self.view(state, fence: fence)
