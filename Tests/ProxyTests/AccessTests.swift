@@ -151,13 +151,13 @@ struct AccessTests {
     }
   }
 
-  @Test(arguments: allowedUnderKeys) func underPrefixesItMay(command: String) {
+  @Test(arguments: allowedUnderKeys) func prefixRuleAllowsCommand(command: String) {
     let rig = Self.narrow()
     let replies = rig.send(rig.connect(Self.bound), command)
     #expect(!replies.contains { $0.hasPrefix("-DENIED") }, "\(replies)")
   }
 
-  @Test(arguments: refusedUnderKeys) func underPrefixesItMayNot(command: String) {
+  @Test(arguments: refusedUnderKeys) func prefixRuleDeniesCommand(command: String) {
     let rig = Self.narrow()
     let client = rig.connect(Self.bound)
     let reply = rig.send(client, command).first ?? ""
@@ -174,7 +174,7 @@ struct AccessTests {
     ("MOVE app:k 0", true), ("MOVE app:k 7", false), ("SORT app:l GET other:*", false),
     ("FLUSHALL", false), ("SESSION.ATTACH u app:k", true), ("SESSION.ATTACH u other:k", false),
     ("SESSION.LIST u", false), ("PUBLISH c m", true), ("STRALGO LCS KEYS app:a other:b", false),
-  ]) func aNameLiftsNothingElse(command: String, isAllowed: Bool) {
+  ]) func allowedCommandStillObeysKeyAndDatabaseRules(command: String, isAllowed: Bool) {
     let rig = Self.narrow()
     var configuration = rig.worker.configuration
     configuration.access?.rules[0].kinds = []
@@ -188,7 +188,7 @@ struct AccessTests {
   }
 
   /// A key that is attached ends with its user's sessions.
-  @Test func attachingNeedsWhatDeletingNeeds() {
+  @Test func attachRequiresPermissionToDeleteKey() {
     let rig = Self.rig { $0.kinds = [.session] }
     let client = rig.connect(Self.bound)
     #expect(
@@ -203,7 +203,7 @@ struct AccessTests {
     ("FLUSHDB", true), ("FLUSHALL", false), ("SWAPDB 0 3", true), ("SWAPDB 3 7", false),
     ("MOVE k 3", true), ("MOVE k 7", false), ("COPY a b DB 7", false), ("COPY a b", true),
     ("MONITOR", false), ("JSON.GET a", true),
-  ]) func databasesAlone(command: String, isAllowed: Bool) {
+  ]) func databaseRuleDeniesCrossDatabaseCommands(command: String, isAllowed: Bool) {
     let rig = Self.narrow()
     var configuration = rig.worker.configuration
     configuration.access?.rules[0].keyPrefixes = []
@@ -212,7 +212,7 @@ struct AccessTests {
     #expect(reply.hasPrefix("-DENIED") != isAllowed, "\(reply)")
   }
 
-  @Test func databases() {
+  @Test func ruleRestrictsDatabases() {
     let rig = Self.rig { $0.databases = [1] }
     let client = rig.connect(Self.bound)
     #expect(rig.send(client, "GET a").first?.contains("in database 0") == true)
@@ -239,7 +239,7 @@ struct AccessTests {
     #expect(!rig.connect(Self.other).isClosed)
   }
 
-  @Test func administratorsAreAnsweredBeyondTheirRule() {
+  @Test func adminCommandsWorkAboveRulesConnectionLimit() {
     let rig = Self.rig {
       $0.uids = [0]
       $0.connectionsMax = 1
@@ -254,7 +254,7 @@ struct AccessTests {
     #expect(rig.send(third, "GET a") == ["nil"], "those without a place take none from apps")
   }
 
-  @Test func aLowerLimitOfRequestsIsForOpenConnectionsToo() {
+  @Test func loweredRequestLimitAppliesToOpenConnections() {
     let rig = Self.rig { _ in }
     let client = rig.connect(Self.other)
     let long = "SET a " + String(repeating: "x", count: 5000)
@@ -265,7 +265,7 @@ struct AccessTests {
     #expect(rig.send(client, long).first?.hasPrefix("-") == true)
   }
 
-  @Test func aReloadBindsThoseWhoAreConnected() {
+  @Test func reloadedRulesApplyToOpenConnections() {
     let rig = Self.rig { $0.kinds = [.read] }
     let client = rig.connect(Self.bound)
     #expect(rig.send(client, "SET a 1").first?.hasPrefix("-DENIED") == true)
@@ -290,7 +290,7 @@ struct AccessTests {
     #expect(byUser.send(byUser.connect(peer), "SET a 1") == ["+OK"])
   }
 
-  @Test func refusalsAreNotedNowAndThen() {
+  @Test func denialLoggingIsRateLimited() {
     let rig = Self.rig { $0.kinds = [.read] }
     let client = rig.connect(Self.bound)
     for _ in 0..<5 { _ = rig.send(client, "SET a 1") }
@@ -321,7 +321,7 @@ struct AccessTests {
         == true)
   }
 
-  @Test func watchersArePushedEvents() {
+  @Test func pushesEventsToWatchers() {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     _ = rig.send(client, "HELLO 3")

@@ -39,7 +39,7 @@ import Testing
   }
 
   @Test(arguments: [(1, 1, [1]), (1, 2, [1]), (10, 2, [5, 5]), (250, 1, [100, 100, 50])])
-  func oneCallForEachLink(clients: Int, links: Int, calls: [Int]) {
+  func countsNewSessionsInOneCallPerLink(clients: Int, links: Int, calls: [Int]) {
     let master = Self.master()
     let rig = Rig.serving(master) { $0.linksPerGroup = links }
     let visitors = Self.visit(rig, count: clients)
@@ -53,7 +53,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func theyAreCountedAtTheMasterThatMakesThem() {
+  @Test func sessionsAreCountedOnMasterThatCreatesThem() {
     let (old, next) = (Self.master(), Self.master())
     let rig = Rig.serving(old) { $0.linksPerGroup = 1 }
     let visitors = Self.visit(rig, count: 3)
@@ -68,7 +68,7 @@ import Testing
   }
 
   /// The former master has answered both calls, but the session's reply was held for a replica.
-  @Test func oneThatIsMadeAgainIsCountedAgain() {
+  @Test func retriedCreationIsCountedOnNewMaster() {
     let (old, next) = (Self.master(), Self.master())
     let rig = Rig.serving(old) { $0.durability = .replicated(.all, timeoutMilliseconds: 5000) }
     let visitors = Self.visit(rig, count: 1)
@@ -81,7 +81,7 @@ import Testing
     #expect(Self.counted(at: next) == [1])
   }
 
-  @Test func aRefusedCallIsNotEndedByALaterOne() {
+  @Test func rejectedCallIsNotSupersededByLaterCall() {
     let master = Self.master()
     let rig = Rig.serving(master) { $0.linksPerGroup = 1 }
     var refusals = 1

@@ -46,14 +46,14 @@ import Testing
   }
 
   /// An app that runs as root uses up nothing of what operators need.
-  @Test func anOperatorsPlaceIsForOperatorsCommands() {
+  @Test func reservedConnectionRejectsDataCommands() {
     let rig = rig(1, hasTCP: false)
     _ = rig.connect(root)
     let surplus = rig.connect(root)
     #expect(rig.send(surplus, "GET a") == [Self.isFull] && surplus.isClosed)
   }
 
-  @Test func placesBeyondTheLimitAreFewAndOperatorsKeepTheirs() {
+  @Test func reservedConnectionsAreBoundedAndAdminsKeepTheirs() {
     let rig = rig(1, hasTCP: false)
     let first = rig.connect(app)
     let admin = rig.connect(root)
@@ -67,7 +67,7 @@ import Testing
     #expect(!admin.isClosed && rig.send(admin, "HOLDFAST.PING") == ["+READY"])
   }
 
-  @Test func whoFindsAPlaceLaterHasOne() {
+  @Test func excessClientIsAdmittedAfterAnotherLeaves() {
     let rig = rig(1, hasTCP: false)
     let first = rig.connect(app)
     let second = rig.connect(app)
@@ -78,7 +78,7 @@ import Testing
     #expect(rig.send(third, "PING") == [Self.isFull])
   }
 
-  @Test func whoHasGivenNoPasswordMakesRoom() {
+  @Test func evictsUnauthenticatedClientsToMakeRoom() {
     let rig = rig(64)
     let known = authenticated(rig)
     let crowd = (0..<10_000).map { _ in
@@ -93,7 +93,7 @@ import Testing
     #expect(crowd.allSatisfy { $0.isClosed })
   }
 
-  @Test func eachEntranceHasAShare() {
+  @Test func eachListenerHasShareOfConnectionLimit() {
     let rig = rig(16)
     let apps = (0..<20).map { _ in rig.connect(app) }
     #expect(apps.filter { rig.send($0, "PING") == ["+PONG"] }.count == 14)
@@ -104,7 +104,7 @@ import Testing
     #expect(third.replies() == [Self.isFull] && third.isClosed)
   }
 
-  @Test func theTCPEntranceCannotTakeAllEither() {
+  @Test func tcpListenerCannotExhaustConnectionLimit() {
     let rig = rig(16)
     let others = (0..<20).map { _ in authenticated(rig) }
     #expect(others.filter { rig.send($0, "PING") == ["+PONG"] }.count == 14)
@@ -112,13 +112,13 @@ import Testing
     #expect(apps.allSatisfy { rig.send($0, "PING") == ["+PONG"] })
   }
 
-  @Test func alonetheSocketHasAllPlaces() {
+  @Test func unixSocketGetsWholeLimitWithoutTCP() {
     let rig = rig(16, hasTCP: false)
     let apps = (0..<16).map { _ in rig.connect(app) }
     #expect(apps.allSatisfy { rig.send($0, "PING") == ["+PONG"] })
   }
 
-  @Test func placesAreGivenBack() {
+  @Test func closedConnectionsNoLongerCountTowardLimit() {
     let rig = rig(4)
     for round in 0..<200 {
       let clients = (0..<6).map { number in
@@ -135,7 +135,7 @@ import Testing
   }
 
   /// The kernel's word on who an operator is counts, whatever the socket asks of others.
-  @Test func withAPasswordOnTheSocketToo() {
+  @Test func reservedConnectionsWorkWithSocketPassword() {
     let rig = Rig.serving {
       $0.clientsMax = 2
       $0.guarded = [.socket]

@@ -11,7 +11,7 @@ import Testing
     CommandTable.standard.specs.map { $0.name.replacing("|", with: " ") }
 
   /// What reads an argument must not rely on its being there: a trap ends the daemon for everybody.
-  @Test(arguments: [false, true]) func anyCommandMayBeCutShort(hasRules: Bool) {
+  @Test(arguments: [false, true]) func missingArgumentsNeverCrash(hasRules: Bool) {
     var policy = AccessPolicy()
     policy.adminUIDs = [0]
     let master = FakeMaster()
@@ -47,7 +47,7 @@ import Testing
     #expect(!master.log.contains { $0.hasPrefix(name) })
   }
 
-  @Test func whatIsNoCommandWithoutTheZeroByteEitherIsForRedis() {
+  @Test func forwardsUnknownCommandWithZeroByteUnlessHTTP() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     #expect(rig.send(rig.connect(), "MODULE.X a\0b").first?.hasPrefix("-ERR") == true)
@@ -67,7 +67,7 @@ import Testing
 
   @Test(arguments: [
     "SESSION.LOGOUTALL", "SESSION.GET", "SESSION.SET", "SESSION.KILL a",
-  ]) func whoeverForgetsOneIsToldSo(command: String) throws {
+  ]) func missingArgumentReturnsError(command: String) throws {
     let rig = Rig.serving()
     let reply = try #require(rig.send(rig.connect(), command).first)
     #expect(reply.hasPrefix("-ERR"), "\(reply)")

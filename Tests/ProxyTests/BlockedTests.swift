@@ -38,7 +38,7 @@ import Testing
 
   /// The daemon stops, and a worker's next pop comes before it is told so: a reply that finds the
   /// connection ended would take a job with it.
-  @Test func whoHasJustSentSomethingIsNotBetweenRequests() {
+  @Test func clientWithCommandInFlightIsNotBetweenRequests() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -50,7 +50,7 @@ import Testing
     #expect(!rig.worker.isBetweenRequests(client.id))
   }
 
-  @Test func goOnAtTheNewMasterForTheTimeThatIsLeft() {
+  @Test func resumesOnNewMasterWithRemainingTimeout() {
     let timed = rig.connect()
     let endless = rig.connect()
     rig.send(timed, "BLPOP q 30")
@@ -72,7 +72,7 @@ import Testing
     #expect(rig.worker.statistics.uncertain == 0 && rig.worker.statistics.closedBlocked == 0)
   }
 
-  @Test func goOnWhereTheyWereOnceTheFailoverIsGivenUp() {
+  @Test func resumesOnOldMasterAfterAbortedFailover() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 30")
     rig.fence()
@@ -86,7 +86,7 @@ import Testing
 
   /// A lost watch is as if the key had changed, which it has.
   @Test(arguments: [true, false])
-  func keepWhatTheirClientsWatch(_ isSwitched: Bool) {
+  func watchStillGuardsTransactionAfterResume(_ isSwitched: Bool) {
     let client = rig.connect()
     rig.send(client, "WATCH a")
     rig.send(client, "BLPOP q 0")
@@ -100,7 +100,7 @@ import Testing
   }
 
   @Test(arguments: [true, false])
-  func keepWhatTheirClientsAreSubscribedTo(_ isSwitched: Bool) {
+  func subscriptionsSurviveResume(_ isSwitched: Bool) {
     let client = rig.connect()
     rig.send(client, "HELLO 3", "SUBSCRIBE c", "BLPOP q 30")
     rig.advance(10_000)
@@ -119,7 +119,7 @@ import Testing
   }
 
   /// Otherwise its client takes it for the answer to the next command.
-  @Test func leaveASkippedReplySkipped() {
+  @Test func skippedReplyStaysSkippedAfterResume() {
     let client = rig.connect()
     rig.send(client, "CLIENT REPLY SKIP", "BLPOP q 0")
     rig.fence()
@@ -130,7 +130,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func whatWasTakenBeforeTheFenceIsGivenOnceItIsCertain() {
+  @Test func elementPoppedBeforeFenceIsHeldUntilFenceLifts() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 30")
     old.isHoldingReplies = true
@@ -148,7 +148,7 @@ import Testing
   }
 
   @Test(arguments: [true, false])
-  func endWithTheirClientInACrash(_ isClosed: Bool) {
+  func lostPopClosesClientOrIsUncertain(_ isClosed: Bool) {
     let rig = Rig.serving(old) { $0.areLostPopsClosed = isClosed }
     let client = rig.connect()
     rig.push(client, "SET a 1", "BLPOP q 0")
@@ -162,7 +162,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func endWithTheirClientWhereRedisForbidsToEndTheirWait() {
+  @Test func closesClientIfUnblockIsForbidden() {
     old.fault = { line, _ in
       line.hasPrefix("CLIENT UNBLOCK")
         ? .error("NOPERM no permission to run 'client|unblock'") : nil
@@ -175,7 +175,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func endWithTheirClientWhereTheQuestionIsLost() {
+  @Test func closesClientIfUnblockIsLost() {
     old.fault = { line, _ in line.hasPrefix("CLIENT UNBLOCK") ? .dropBefore : nil }
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
@@ -185,7 +185,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func areAskedAboutAgainWhereTheyCameAfterTheQuestion() {
+  @Test func retriesUnblockThatOvertookCommand() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     let count = countQuestions()
@@ -197,7 +197,7 @@ import Testing
     #expect(pops(next) == ["BLPOP q 0"] && !client.isClosed)
   }
 
-  @Test func demotedOnesGoOnToo() {
+  @Test func resumesAfterDemotionUnblocksCommand() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 30")
     rig.advance(5_000)
@@ -216,7 +216,7 @@ import Testing
   }
 
   /// The wait for a connection, before the command blocked, must not count.
-  @Test func demotedOnesGoOnThoughTheyWaitedForAConnection() {
+  @Test func resumesAfterDemotionDespiteEarlierConnectionWait() {
     let workers = (0..<6).map { _ in rig.connect() }
     for worker in workers { rig.push(worker, "BLPOP q 0") }
     rig.advance(30_000)
@@ -234,7 +234,7 @@ import Testing
   }
 
   /// A worker that died while its pop waited for a master must not take an element with it.
-  @Test func aPopForNobodyIsNotSent() {
+  @Test func doesNotSendPopOfDisconnectedClient() {
     rig.announce(.waiting(reason: "gone"))
     let client = rig.connect()
     rig.push(client, "BLPOP q 0")
@@ -247,7 +247,7 @@ import Testing
   }
 
   /// `printf 'BLPOP q 0' | nc`: the question may overtake the command.
-  @Test func aWaitForNobodyIsEndedThoughItCameAfterTheQuestion() {
+  @Test func retriesUnblockForDisconnectedClient() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     let count = countQuestions()
@@ -258,7 +258,7 @@ import Testing
   }
 
   /// Who has sent everything, and still reads, gets what comes until its wait is ended.
-  @Test func aReplyOnItsWayReachesWhoHasSentAll() {
+  @Test func halfClosedClientReceivesReplyInFlight() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     rig.push(rig.connect(), "RPUSH q a")
@@ -269,7 +269,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func neverHoldUpTheEndOfTheDaemon() {
+  @Test func blockedCommandsDoNotDelayShutdown() {
     let popping = rig.connect()
     let waiting = rig.connect()
     let quiet = rig.connect()
@@ -286,7 +286,7 @@ import Testing
     #expect(old.store.values[0]?["q"] == nil)
   }
 
-  @Test func anElementThatCameWithTheEndIsGiven() {
+  @Test func deliversElementPoppedDuringShutdown() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     old.isHoldingReplies = true
@@ -300,7 +300,7 @@ import Testing
     #expect(rig.worker.isDrained)
   }
 
-  @Test func thoseThatWaitForTheirTurnAgainEndWithTheDaemon() {
+  @Test func shutdownClosesClientsWaitingToResume() {
     let client = rig.connect()
     rig.send(client, "BLPOP q 0")
     rig.fence()
@@ -310,7 +310,7 @@ import Testing
     #expect(rig.worker.isDrained)
   }
 
-  @Test func aWaitThatBeganLongAgoHasItsTimeAgainAndIsToldWithoutIt() {
+  @Test func timeBlockedCountsTowardNeitherDeadlineNorWaitStatistics() {
     let rig = Rig.serving(old) {
       $0.sparesMax = 1
       $0.leasesMax = 1
@@ -336,7 +336,7 @@ import Testing
   }
 
   @Test(arguments: [true, false])
-  func aWorkersLostReplyEndsItsConnectionAsWell(_ isClosed: Bool) {
+  func lostReplyClosesQueueConsumerIfConfigured(_ isClosed: Bool) {
     let rig = Rig.serving(old) { $0.areLostPopsClosed = isClosed }
     let worker = rig.connect()
     let app = rig.connect()
@@ -364,7 +364,7 @@ import Testing
     ("XREAD BLOCK 900 STREAMS a $", 250, "XREAD BLOCK 250 STREAMS a $"),
     ("XREADGROUP GROUP g c BLOCK 900 STREAMS a >", 0, "XREADGROUP GROUP g c BLOCK 1 STREAMS a >"),
   ])
-  func timesAreShortened(_ line: String, _ left: Int64, _ expected: String) throws {
+  func rewritesTimeoutToRemainingTime(_ line: String, _ left: Int64, _ expected: String) throws {
     let words = line.split(separator: " ").map { Array($0.utf8) }
     let command = RequestArguments.withView(of: words) { arguments in
       let name = String(decoding: words[0], as: UTF8.self)

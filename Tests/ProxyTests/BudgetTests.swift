@@ -16,7 +16,7 @@ import Testing
   }
 
   /// An idle client may take 1.2 KiB. Its socket and the tables take 370 bytes of that.
-  @Test func aClientIsSmall() throws {
+  @Test func idleClientFitsMemoryBudget() throws {
     let rig = Rig.serving()
     let id = rig.connect().id
     let client = try #require(rig.worker.clients[id])
@@ -51,7 +51,7 @@ import Testing
     #expect(held != nil && rig.worker.statistics.unreadBytes == 0)
   }
 
-  @Test func aReplyThatIsTooLargeIsNotCollected() {
+  @Test func oversizedReplyIsNotBuffered() {
     let rig = Rig.serving { $0.outputBytesPerClientMax = 200_000 }
     let client = rig.connect()
     rig.send(rig.connect(), "SET big \(Self.large)")
@@ -72,7 +72,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func anUnfinishedRequestHasATime() {
+  @Test func largePartialRequestTimesOut() {
     let rig = Rig.serving()
     let slow = rig.connect()
     rig.push(slow, Self.unfinished(100_000))
@@ -87,7 +87,7 @@ import Testing
     #expect(rig.worker.context.budget.inputBytes < 100)
   }
 
-  @Test func oneThatGoesOnHasTimeForEach() {
+  @Test func partialRequestTimeoutRestartsForEachRequest() {
     let rig = Rig.serving()
     let client = rig.connect()
     let request = Rig.bytes(["SET a \(Self.large)"])
@@ -101,7 +101,7 @@ import Testing
     #expect(!client.isClosed)
   }
 
-  @Test func whoHoldsMostGoesFirst() {
+  @Test func closesClientWithLargestPartialRequestFirst() {
     let rig = Rig.serving { $0.inFlightBytesMax = 1_000_000 }
     let small = rig.connect()
     rig.push(small, Self.unfinished(50_000))
@@ -115,7 +115,7 @@ import Testing
     #expect(rig.send(rig.connect(), "SET b \(String(repeating: "y", count: 70_000))") == ["+OK"])
   }
 
-  @Test func aConnectionOfItsOwnIsNoWayAroundTheLimit() {
+  @Test func dedicatedConnectionsCountTowardInFlightLimit() {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
       $0.inFlightBytesMax = 500_000
@@ -130,7 +130,7 @@ import Testing
     #expect(clients.filter { !$0.replies().isEmpty }.count == 3)
   }
 
-  @Test func longAnswersOfTheDaemonTakeTurns() {
+  @Test func largeLocalRepliesDoNotStarveOtherClients() {
     let rig = Rig.serving()
     let greedy = rig.connect()
     rig.push(greedy, Rig.bytes([String](repeating: "COMMAND", count: 500)))
@@ -145,7 +145,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func oneProcessLeavesPlacesToOthers() {
+  @Test func oneProcessCannotExhaustConnectionLimits() {
     let rig = Rig.serving {
       $0.clientsMax = 40
       $0.leasesMax = 8
@@ -166,7 +166,7 @@ import Testing
     #expect(greedy.filter { $0.replies() == ["+OK"] }.count == 1)
   }
 
-  @Test func aReplyThatNobodyCanCarryCostsItsClientAlone() {
+  @Test func replyThatBreaksConnectionsFailsOnlyItsClient() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.linksPerGroup = 1 }
     master.fault = { line, _ in line == "GET poison" ? .dropAfter : nil }
@@ -184,7 +184,7 @@ import Testing
   }
 
   /// Each command of a lost connection was looked for among all others once.
-  @Test func aLostConnectionIsWalkedThroughOnce() {
+  @Test func lostConnectionIsHandledInLinearTime() {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
       $0.linksPerGroup = 1

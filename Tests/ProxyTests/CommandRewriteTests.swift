@@ -52,14 +52,14 @@ import Testing
   ]
 
   @Test(arguments: cases)
-  func travelsAsAnotherCommand(_ line: String, _ other: String?) {
+  func rewritesMatchingCommands(_ line: String, _ other: String?) {
     let master = FakeMaster()
     let rig = Rig.serving(master, Self.configure)
     rig.send(rig.connect(), line)
     #expect(master.log.last == other ?? line)
   }
 
-  @Test func inATransactionToo() {
+  @Test func rewritesInsideTransaction() {
     let master = FakeMaster()
     let rig = Rig.serving(master, Self.configure)
     rig.send(rig.connect(), "MULTI", "SET sess:a 1", "DEL php:a", "EXEC")
@@ -68,7 +68,7 @@ import Testing
   }
 
   /// phpredis' lock of a session begins as the session does.
-  @Test func besideLocksOfTheSamePrefix() {
+  @Test func rewritesCoexistWithDriverLocksOfSamePrefix() {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
       Self.configure(&$0)
@@ -86,7 +86,7 @@ import Testing
   @Test(arguments: [
     ("SET php:a 1", "+OK"), ("DEL php:a", "+OK"), ("EVAL return 0", "-UNCERTAIN"),
   ])
-  func areSentAgain(_ line: String, _ answer: String) {
+  func rewrittenCommandsAreRetried(_ line: String, _ answer: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master, Self.configure)
     let client = rig.connect()
@@ -98,7 +98,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func nothingIsRepairedByDefault() {
+  @Test func nothingIsRewrittenByDefault() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     rig.send(rig.connect(), "SET sess:a 1", "DEL php:a")

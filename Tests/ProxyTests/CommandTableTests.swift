@@ -41,7 +41,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
 }
 
 @Suite struct CommandTableRows {
-  @Test func everyRowIsSound() {
+  @Test func everyRowIsUniqueAndConsistent() {
     var names = Set<String>()
     for (place, spec) in table.specs.enumerated() {
       #expect(names.insert(spec.name).inserted, "\(spec.name) is there twice")
@@ -79,7 +79,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
   }
 
   /// No Redis command carries a token; what waits takes away, and is never sent twice.
-  @Test func classesFitTheRoutes() {
+  @Test func retryClassesMatchRoutes() {
     for spec in table.specs {
       #expect(spec.replay != .guarded, "\(spec.name)")
       switch spec.route {
@@ -121,7 +121,9 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
   ]
 
   /// Where versions differ, the table takes all forms and leaves the error to Redis.
-  @Test(arguments: versions) func serversAgree(_ name: String, _ count: Int) throws {
+  @Test(arguments: versions) func tableMatchesRecordedServerCommands(_ name: String, _ count: Int)
+    throws
+  {
     let commands = try fixture(name)
     try #require(commands.count == count)
     for command in commands {
@@ -145,7 +147,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
   }
 
   /// No arity is wider than that of any version.
-  @Test func arityIsSomeVersions() throws {
+  @Test func everyArityMatchesSomeServerVersion() throws {
     var arities: [String: Set<Int16>] = [:]
     for (name, _) in Self.versions {
       for command in try fixture(name) { arities[command.name, default: []].insert(command.arity) }
@@ -156,7 +158,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
   }
 
   /// What no server of the tests has: the daemon's own, and what is known by documentation alone.
-  @Test func whatNoServerSays() throws {
+  @Test func commandsAbsentFromRecordedServersAreListed() throws {
     var known = Set<String>()
     for (name, _) in Self.versions { known.formUnion(try fixture(name).map(\.name)) }
     let own = ["SESSION.", "HOLDFAST."]
@@ -258,7 +260,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
     #expect(table[try #require(find(name, subcommand))].name == found)
   }
 
-  @Test func containersAlone() throws {
+  @Test func findsContainerWithoutSubcommand() throws {
     for name in ["CLIENT", "CONFIG", "OBJECT", "XINFO", "FUNCTION", "COMMAND", "ACL"] {
       #expect(table[try #require(find(name))].name == name)
     }
@@ -302,7 +304,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
     }
   }
 
-  @Test func thereAreManyCases() {
+  @Test func coversAtLeast150Cases() {
     #expect(Self.cases.count >= 150)
   }
 
@@ -381,7 +383,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
       ("RANDOMKEY", false), ("FLUSHALL", false), ("MIGRATE", true), ("SWAPDB", false),
       ("MSETEX", true), ("DELIFEQ", true), ("STRALGO", false), ("HSETEX", true),
     ])
-  func namesItsKeys(_ name: String, _ expected: Bool) throws {
+  func knowsWhichCommandsDeclareTheirKeys(_ name: String, _ expected: Bool) throws {
     #expect(table.facts(try #require(find(name))).namesItsKeys == expected)
   }
 
@@ -398,7 +400,7 @@ private func find(_ name: String, _ subcommand: String? = nil) -> CommandIndex? 
       ("SCRIPT KILL", .pinned(.interrupt)), ("FUNCTION KILL", .pinned(.interrupt)),
       ("SHUTDOWN NOSAVE", .pinned(.interrupt)), ("PFSELFTEST", .pass),
     ])
-  func openedRoute(_ line: String, _ expected: Route) throws {
+  func routesExplicitlyAllowedCommands(_ line: String, _ expected: Route) throws {
     try withLine(line) { index, request in
       #expect(table.openedRoute(of: index, arguments: request) == expected)
     }

@@ -8,7 +8,7 @@ import Testing
 
 /// What a client can see of a connection's state is as at Redis.
 @Suite struct ConnectionParityTests {
-  @Test func aClientThatSendsNothingMoreGetsAllItsAnswers() {
+  @Test func halfClosedClientReceivesAllReplies() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -25,7 +25,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func itIsClosedAtOnceWhereNothingIsDue() {
+  @Test func halfClosedClientWithoutPendingRepliesIsClosed() {
     let rig = Rig.serving()
     let idle = rig.connect()
     let half = rig.connect()
@@ -40,7 +40,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func whatItWaitsForEndsWithIt() {
+  @Test func halfCloseCancelsBlockingCommand() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -53,7 +53,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func withoutAMasterItWaitsAsAnyOther() {
+  @Test func halfClosedClientWaitsForMaster() {
     let rig = Rig { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()
     rig.push(client, "GET a", "GET b")
@@ -75,7 +75,7 @@ import Testing
     #expect(rig.reports.allSatisfy { $0 == .ready }, "and no connection is torn down for it")
   }
 
-  @Test func aSkipEndsWithTheNextCommandWhateverThatIs() {
+  @Test func replySkipAppliesOnlyToNextCommand() {
     let rig = Rig.serving()
     let client = rig.connect()
     let replies = rig.send(client, "CLIENT REPLY SKIP", "SUBSCRIBE y", "UNSUBSCRIBE y", "ECHO 1")

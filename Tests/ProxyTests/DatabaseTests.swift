@@ -14,7 +14,7 @@ import Testing
   private static let sessionID = String(repeating: "ab", count: 32)
 
   @Test(arguments: [1, 2, 16, 40])
-  func theBoundIsRedisOwn(count: Int) {
+  func databaseRangeMatchesRedis(count: Int) {
     let master = FakeMaster()
     master.databasesMax = count
     let rig = Rig.serving(master)
@@ -28,7 +28,7 @@ import Testing
   }
 
   /// What Redis was asked once is known: a client's start costs it nothing.
-  @Test func aKnownDatabaseIsSelectedAtOnce() {
+  @Test func knownDatabaseIsSelectedWithoutRoundTrip() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     #expect(rig.send(rig.connect(), "SELECT 5") == ["+OK"])
@@ -39,7 +39,7 @@ import Testing
   }
 
   /// One that was selected once takes connections again when it is used again.
-  @Test func knownDatabasesAreNotOpenAllAtOnce() {
+  @Test func limitsConcurrentlyOpenDatabases() {
     let rig = Rig.serving { $0.groupsMax = 4 }
     var clients: [FakeClient] = []
     for number in 1..<12 {
@@ -56,7 +56,7 @@ import Testing
   }
 
   /// More than are remembered.
-  @Test func thereIsNoLastDatabase() {
+  @Test func selectsMoreDatabasesThanAreCached() {
     let master = FakeMaster()
     master.databasesMax = 2_000
     let rig = Rig.serving(master) { $0.groupsMax = 2_000 }
@@ -64,7 +64,7 @@ import Testing
     for number in 1..<1_030 { #expect(rig.send(client, "SELECT \(number)") == ["+OK"]) }
   }
 
-  @Test func anUnknownOneWaitsForTheMaster() {
+  @Test func selectOfUnknownDatabaseWaitsForMaster() {
     let rig = Rig()
     let (client, late) = (rig.connect(), rig.connect())
     #expect(rig.send(client, "SELECT 5", "PING").isEmpty)
@@ -77,7 +77,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aRefusedHomeIsToldOnceAndIsNoStorm() {
+  @Test func rejectedDefaultDatabaseIsReportedOnceWithoutReconnectStorm() {
     let master = FakeMaster()
     master.databasesMax = 2
     let rig = Rig { $0.database = 3 }
@@ -101,7 +101,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aUserWithoutSelectHasTheFirstDatabase() {
+  @Test func userWithoutSelectCanUseDatabaseZero() {
     let master = FakeMaster()
     master.fault = { line, _ in
       line.hasPrefix("SELECT") ? .error(Self.noPermission) : nil
@@ -125,7 +125,7 @@ import Testing
     #expect(rig.send(client, "SELECT 1", "GET a") == ["+OK", "nil"])
   }
 
-  @Test func anotherMasterIsAskedAnew() {
+  @Test func rejectedDatabaseIsRetriedOnNewMaster() {
     let (small, large) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     small.databasesMax = 2
     let rig = Rig.serving(small)
@@ -165,7 +165,7 @@ import Testing
     #expect(rig.connectCount - before == 1, "there is no higher one either")
   }
 
-  @Test func onAConnectionOfItsOwn() {
+  @Test func selectWorksOnDedicatedConnection() {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     #expect(

@@ -8,7 +8,7 @@ import Testing
 
 /// One deadline a command, however it spends it; and an end to every wait.
 @Suite struct Deadlines {
-  @Test func waitForAMasterAndALostLinkShareOne() {
+  @Test func masterWaitAndRetryShareOneDeadline() {
     let old = FakeMaster()
     let rig = Rig { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()
@@ -31,7 +31,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func silenceOfTheMasterIsPartOfTheWait() {
+  @Test func timeOnUnresponsiveMasterCountsTowardDeadline() {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
       $0.waitMilliseconds = 3_000
@@ -47,7 +47,7 @@ import Testing
     #expect(client.replies().map { $0.prefix(9) } == ["-NOMASTER"])
   }
 
-  @Test func eachSubscriptionHasOneOfItsOwn() {
+  @Test func eachSubscribeGetsNewDeadline() {
     let rig = Rig.serving {
       $0.sparesMax = 1
       $0.leasesMax = 1
@@ -68,7 +68,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func refusalsOfRedisAreSaidInItsWords() {
+  @Test func returnsRedisErrorAtDeadline() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 500 }
     let client = rig.connect()
@@ -83,7 +83,7 @@ import Testing
   @Test(arguments: [
     ("BLPOP a 2", 2_000), ("BLMPOP 1.5 1 a LEFT", 1_500), ("XREAD BLOCK 700 STREAMS a $", 700),
   ])
-  func blockingCommandOnASilentMaster(_ command: String, _ milliseconds: Int64) {
+  func blockingCommandTimesOutOnUnresponsiveMaster(_ command: String, _ milliseconds: Int64) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 500 }
     let client = rig.connect()
@@ -104,7 +104,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func blockingForEverIsTheClientsChoice() {
+  @Test func blockingCommandWithZeroTimeoutHasNoDeadline() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 500 }
     let client = rig.connect()
@@ -131,7 +131,7 @@ import Testing
     return (rig, master)
   }
 
-  @Test func busyIsTakenAgain() {
+  @Test func connectionSetupIsRetriedAfterBusy() {
     let (rig, master) = rig("BUSY Redis is busy running a script.", times: 3)
     let client = rig.connect()
     rig.push(client, "SELECT 1", "MULTI", "SET a 1", "EXEC")
@@ -142,7 +142,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func busyUntilTheEndIsAnError() {
+  @Test func returnsBusyErrorAtDeadline() {
     let (rig, master) = rig("BUSY Redis is busy running a script.", times: .max)
     let client = rig.connect()
     rig.push(client, "SELECT 1", "MULTI")
@@ -153,7 +153,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func forbiddenDatabaseIsSaidInRedisWords() {
+  @Test func forbiddenDatabaseReturnsRedisError() {
     let (rig, _) = rig("NOPERM this user has no permissions", times: .max)
     let client = rig.connect()
     rig.push(client, "SELECT 1", "MULTI")
@@ -175,7 +175,7 @@ import Testing
     #expect(master.store.values == [1: ["a": "2"], 0: ["b": "1"]])
   }
 
-  @Test func refusedBeginIsNoTransaction() {
+  @Test func rejectedMultiStartsNoTransaction() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -199,7 +199,7 @@ import Testing
 }
 
 @Suite struct SilentClients {
-  @Test func keysAndUnwatchAreSilentToo() {
+  @Test func replyOffCoversKeysAndUnwatch() {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.send(client, "SET a 1", "CLIENT REPLY OFF", "KEYS *", "WATCH a", "UNWATCH")
@@ -211,7 +211,7 @@ import Testing
 }
 
 @Suite struct UnreadReplies {
-  @Test func ofAllClientsTogetherHaveALimit() {
+  @Test func totalOutputLimitClosesClientWithLargestBacklog() {
     let rig = Rig.serving {
       $0.outputBytesMax = 10_000
       $0.outputBytesPerClientMax = 8_000
@@ -238,7 +238,7 @@ import Testing
 }
 
 @Suite struct RememberedScripts {
-  @Test func areLoadedBeforeTheirFirstUse() {
+  @Test func scriptsArePreloadedOnNewMaster() {
     let rig = Rig.serving()
     let client = rig.connect()
     let digest = FakeConnection.digest(of: "abc")
@@ -250,7 +250,7 @@ import Testing
     #expect(replies == ["+OK", "+QUEUED", "[ran]"])
   }
 
-  @Test func loadThatIsRefusedIsNoHotLoop() {
+  @Test func rejectedScriptLoadCausesNoBusyLoop() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()

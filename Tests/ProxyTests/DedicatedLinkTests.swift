@@ -13,7 +13,7 @@ private func words(_ replies: [String]) -> [String] {
 @Suite struct Transactions {
   /// As Redis, which counts arguments before it looks at them; either error ends the transaction.
   @Test(arguments: ["CLIENT", "CONFIG", "FUNCTION", "SCRIPT", "SLOWLOG", "MEMORY"])
-  func aContainerThatIsNotKnownWhole(name: String) {
+  func missingOrUnknownSubcommandAbortsTransaction(name: String) {
     let rig = Rig.serving()
     let client = rig.connect()
     let short = "-ERR wrong number of arguments for '\(name.lowercased())' command"
@@ -25,7 +25,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.send(client, "EXEC").first?.hasPrefix("-EXECABORT") == true)
   }
 
-  @Test func runOnAConnectionOfTheirOwn() {
+  @Test func transactionRunsOnDedicatedConnection() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -40,7 +40,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.upstream.pool.spares.count == 1, "given back")
   }
 
-  @Test func refusedCommandPoisonsIt() {
+  @Test func refusedCommandAbortsTransaction() {
     let rig = Rig.serving()
     let client = rig.connect()
     let replies = rig.send(client, "MULTI", "SET a 1", "FLUSHALL", "SET b 1", "EXEC", "GET a")
@@ -50,7 +50,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func waitAnswersAtOnceInATransaction() {
+  @Test func waitDoesNotBlockInsideTransaction() {
     let rig = Rig.serving()
     let client = rig.connect()
     #expect(
@@ -67,7 +67,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(words(replies) == ["+OK", "+QUEUED", "-EXECABORT", "+OK", "-ERR", "2"])
   }
 
-  @Test func lostBeforeExec() {
+  @Test func survivesConnectionLossBeforeExec() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -82,7 +82,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func lostBeforeItBegan() {
+  @Test func survivesConnectionLossBeforeMultiReply() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -97,7 +97,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 
   @Test(arguments: [false, true])
-  func lostAfterExecWasSent(_ wasExecuted: Bool) {
+  func connectionLossAfterExecIsUncertain(_ wasExecuted: Bool) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -112,7 +112,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func lostWithDiscard() {
+  @Test func discardSucceedsDespiteConnectionLoss() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -165,7 +165,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.send(client, "UNWATCH", "MULTI", "SET a 1", "EXEC").last == "[+OK]")
   }
 
-  @Test func readThatWasUnderWayWithAWatchIsAnswered() {
+  @Test func readAfterWatchIsRetriedOnConnectionLoss() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -180,7 +180,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func repliesBeforeMultiAreNeverTakenForQueued() {
+  @Test func commandsBeforeMultiNeverReplyQueued() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -215,7 +215,7 @@ private func words(_ replies: [String]) -> [String] {
 }
 
 @Suite struct Blocking {
-  @Test func holdsUpNobodyElse() {
+  @Test func blockedClientDoesNotDelayOthers() {
     let rig = Rig.serving()
     let client = rig.connect()
     let other = rig.connect()
@@ -227,7 +227,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func refusedByAReplicaIsTriedAgainWithPatience() {
+  @Test func popRejectedByReplicaIsRetriedWithBackoff() {
     let store = FakeStore()
     let old = FakeMaster(store: store)
     let rig = Rig.serving(old)
@@ -243,7 +243,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func clientThatLeavesGivesEverythingBack() {
+  @Test func disconnectReleasesDedicatedConnection() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     for _ in 0..<3 {
@@ -259,7 +259,7 @@ private func words(_ replies: [String]) -> [String] {
 }
 
 @Suite struct DedicatedPoolTests {
-  @Test func exhaustedMeansWaitingThenOverloaded() {
+  @Test func exhaustedPoolWaitsThenReturnsOverloaded() {
     let rig = Rig.serving {
       $0.leasesMax = 1
       $0.waitMilliseconds = 1_000
@@ -293,7 +293,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.send(other, "MULTI", "GET a", "EXEC").last == "[nil]", "reset for the next")
   }
 
-  @Test func writeGivenUpOnALeaseNeverOvertakesALaterOne() {
+  @Test func timedOutDedicatedWriteNeverOverwritesLaterWrite() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 1_000 }
     let client = rig.connect()
@@ -315,7 +315,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.send(client, "GET a") == ["2"])
   }
 
-  @Test func endOfAPredecessorIsNeverAskedOfAnotherProcess() {
+  @Test func staleConnectionKillIsNotSentToAnotherServer() {
     let store = FakeStore()
     let old = FakeMaster(store: store)
     let rig = Rig.serving(old)

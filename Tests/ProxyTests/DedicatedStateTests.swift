@@ -90,7 +90,7 @@ import Testing
     }
   }
 
-  @Test func aLostConnectionLeaves() {
+  @Test func connectionLossTransitionsFromEveryState() {
     let left = (0..<Self.states.count).map { state in
       var pinned = pinned(state)
       _ = pinned.lost([])
@@ -103,7 +103,7 @@ import Testing
       ])
   }
 
-  @Test func theEndOfATransactionLeavesNothing() {
+  @Test func endOfTransactionResetsEveryState() {
     for state in Self.states.indices {
       var pinned = pinned(state)
       pinned.ended()
@@ -111,7 +111,7 @@ import Testing
     }
   }
 
-  @Test func oneMoreWatchMakesNoLostOneGood() {
+  @Test func newWatchDoesNotRestoreLostWatch() {
     let left = Self.states.indices.map { state in
       var pinned = pinned(state)
       pinned.watched(at: 9)
@@ -120,7 +120,7 @@ import Testing
     #expect(left[0] == "none watch 9" && left[1] == "none watch 9" && left[8] == "none broken")
   }
 
-  @Test func unwatchEndsWhatCameBeforeIt() {
+  @Test func unwatchClearsOnlyEarlierWatches() {
     var pinned = Pinned()
     pinned.watched(at: 5)
     pinned.unwatched(at: 4)
@@ -133,7 +133,7 @@ import Testing
     #expect(text(pinned) == "none")
   }
 
-  @Test func whatIsRefusedOrWritesCountsInAnOpenTransactionAlone() {
+  @Test func refusalsAndWritesAreTrackedOnlyInOpenTransaction() {
     for state in Self.states.indices {
       var pinned = pinned(state)
       let before = text(pinned)
@@ -144,7 +144,7 @@ import Testing
     }
   }
 
-  @Test func anythingBegunKeepsTheConnection() {
+  @Test func anyConnectionStateKeepsConnectionDedicated() {
     #expect(Pinned().isOver)
     let events: [(inout Pinned) -> Void] = [
       { $0.began(at: 0) }, { $0.watched(at: 1) }, { $0.isTracking = true }, { $0.subscribed() },
@@ -157,7 +157,7 @@ import Testing
     }
   }
 
-  @Test func aMonitorStaysOneWhateverIsUnsubscribed() {
+  @Test func monitorModeSurvivesUnsubscribe() {
     var pinned = Pinned()
     pinned.subscribed()
     pinned.unsubscribedAll()
@@ -178,7 +178,7 @@ import Testing
   }
 
   /// Redis refuses a second `MULTI`, and goes on with the first one's transaction.
-  @Test func aSecondMULTIBeginsNothing() {
+  @Test func nestedMultiStartsNoTransaction() {
     var pinned = Pinned()
     pinned.began(at: 0)
     let outcomes = pinned.lost([
@@ -187,7 +187,7 @@ import Testing
     #expect(outcomes == [.ok, .queued, .queued, .queued])
   }
 
-  @Test func aTransactionThatWasUnderWay() {
+  @Test func connectionLossFailsOpenTransaction() {
     var pinned = Pinned()
     pinned.began(at: 0)
     let begin = command("MULTI", .transactionBegin)
@@ -195,7 +195,7 @@ import Testing
     #expect(text(pinned) == "failed")
   }
 
-  @Test func anExecThatWasSent() {
+  @Test func lostExecIsAbortedOrUncertain() {
     for (verdict, outcome) in [(Verdict.resend, Pinned.Outcome.aborted), (.uncertain, .uncertain)] {
       var pinned = Pinned()
       pinned.began(at: 0)
@@ -205,21 +205,21 @@ import Testing
     }
   }
 
-  @Test func aDiscardHasDoneItsWork() {
+  @Test func lostDiscardSucceeds() {
     var pinned = Pinned()
     pinned.began(at: 0)
     pinned.sentEnd()
     #expect(pinned.lost([command("DISCARD", .transactionEnd)]) == [.ok])
   }
 
-  @Test func aSingleCommandIsTakenAgainWhereNothingElseCouldRun() {
+  @Test func singleCommandIsRetriedOnlyIfNothingElseCouldHaveRun() {
     for (isFree, outcome) in [(true, Pinned.Outcome.again), (false, .uncertain)] {
       var pinned = Pinned()
       #expect(pinned.lost([command("GET", .client, .resend, isFree: isFree)]) == [outcome])
     }
   }
 
-  @Test func onlyTheLastCommandsAreTakenAgain() {
+  @Test func onlyTrailingRetryableCommandsAreRetried() {
     let get = command("GET", .client, .resend, isFree: true)
     let increment = command("INCR", .client, .uncertain, isFree: true)
     let overtaken = command("GET", .client, .resend)
@@ -229,14 +229,14 @@ import Testing
     }
   }
 
-  @Test func anUnwatchEndsNoLaterWatch() {
+  @Test func unwatchDoesNotClearLaterWatch() {
     var pinned = Pinned()
     pinned.watched(at: 3)
     #expect(pinned.lost([command("UNWATCH", .unwatch), command("WATCH")]) == [.ok, .ok])
     #expect(text(pinned) == "none broken")
   }
 
-  @Test func anUnwatchEndsWhatItsOwnLossWouldBreak() {
+  @Test func lostUnwatchStillClearsWatch() {
     var pinned = Pinned()
     pinned.watched(at: 1)
     #expect(pinned.lost([command("UNWATCH", .unwatch)]) == [.ok])
@@ -246,7 +246,7 @@ import Testing
   // MARK: Through a shard
 
   /// What is refused for want of room was not sent: nothing of it is under way.
-  @Test func aRefusedEndOrMonitor() {
+  @Test func overloadedExecOrMonitorLeavesClientUsable() {
     for line in ["EXEC x", "MONITOR"] {
       let rig = Rig.serving {
         $0.inFlightMax = 1
@@ -265,7 +265,7 @@ import Testing
   }
 
   /// What was watched first may have changed, whatever is watched after it.
-  @Test func aWatchBehindALostOne() {
+  @Test func lostWatchAbortsExecDespiteLaterWatch() {
     let rig = Rig.serving()
     let client = rig.connect()
     #expect(rig.send(client, "WATCH a") == ["+OK"])

@@ -7,7 +7,7 @@ import Testing
 
 /// The daemon stops, and no next daemon takes its clients.
 @Suite struct Drains {
-  @Test func drainLetsAPageFinishOnItsYoungConnection() {
+  @Test func drainGivesNewConnectionGracePeriod() {
     let rig = Rig.serving(FakeMaster())
     let page = rig.connect()
     rig.send(page, "SELECT 1")
@@ -19,7 +19,7 @@ import Testing
   }
 
   /// Its page goes on, and connects to the next daemon.
-  @Test func whoIsSentAwayKeepsItsLocks() throws {
+  @Test func clientClosedByDrainKeepsItsLocks() throws {
     let rig = Rig.serving()
     let client = try rig.connectLockHolder()
     rig.advance(1_000)
@@ -41,7 +41,7 @@ import Testing
     #expect(client.isClosed && rig.worker.isDrained)
   }
 
-  @Test func whoWaitsForAMasterIsToldAtTheEndOfADrain() {
+  @Test func waitingRequestsFailWithNoMasterAtEndOfDrain() {
     let rig = Rig()
     rig.announce(.waiting(reason: "nobody answers"))
     let clients = ["SET a 1", "INCR a", "BLPOP q 0", "SESSION.CREATE x"].map { line in
@@ -62,7 +62,7 @@ import Testing
 
   /// Drivers look whether a connection is closed before a request, if at all, and not before each
   /// command of it.
-  @Test func drainFindsAClientBetweenTwoRequests() {
+  @Test func drainClosesClientOnlyBetweenRequests() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let busy = rig.connect()
@@ -109,7 +109,7 @@ import Testing
   }
 
   @Test(arguments: ["WATCH a", "MULTI"])
-  func whoIsInATransactionMayEndItBeforeTheDaemonEnds(_ line: String) {
+  func drainWaitsBrieflyForOpenTransaction(_ line: String) {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     let forgetful = rig.connect()
@@ -126,7 +126,7 @@ import Testing
     #expect(forgetful.isClosed && rig.worker.isDrained, "nobody waits for ever")
   }
 
-  @Test func nobodyWaitsForAClientThatDoesNotReadWhenTheDaemonEnds() {
+  @Test func drainStopsWaitingForClientThatDoesNotRead() {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     rig.send(client, "SET a 1")

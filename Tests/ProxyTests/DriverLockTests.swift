@@ -26,7 +26,7 @@ import Testing
       ("SET S:a_LOCK t NX PX 30000", 30_000), ("set S:a_LOCK t ex 30 nx", 30_000),
       ("SET S:a_LOCK t PX 500 NX", 500), ("SET S:a_LOCK t NX", 86_400_000),
     ] as [(String, Int64)])
-  func areSeen(_ line: String, _ milliseconds: Int64) {
+  func detectsLockAcquisition(_ line: String, _ milliseconds: Int64) {
     let (rig, _) = rig()
     let client = rig.connect()
     #expect(rig.send(client, line) == ["+OK"])
@@ -46,7 +46,7 @@ import Testing
     "SET S:a t XX PX 500",
     "SET S:a t NX PX 0", "GET S:a",
   ])
-  func othersAreNot(_ line: String) {
+  func ignoresCommandsThatAreNotLocks(_ line: String) {
     let (rig, _) = rig()
     let client = rig.connect()
     rig.send(client, line)
@@ -54,14 +54,14 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aReleaseIsSeen() {
+  @Test func detectsLockRelease() {
     let (rig, _) = rig()
     let client = rig.connect()
     rig.send(client, "SET S:a_LOCK t NX PX 30000", "DEL S:a_LOCK", "DEL S:a_LOCK")
     #expect(rig.endings.filter { $0 == .driverFreed(name) }.count == 1)
   }
 
-  @Test func aRefusedOneHearsAtOnceByDefault() {
+  @Test func contendedLockFailsImmediatelyByDefault() {
     let (rig, _) = rig()
     let client = rig.connect()
     #expect(
@@ -88,7 +88,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aWaitEndsWithRedisOwnRefusal() {
+  @Test func expiredLockWaitReturnsNull() {
     let (rig, _) = rig(500)
     let holder = rig.connect()
     let waiter = rig.connect()
@@ -102,7 +102,7 @@ import Testing
   }
 
   /// Its driver may keep the connection for ever.
-  @Test func whoseAnswerIsLostKeepsNobodyWaiting() {
+  @Test func waiterWithLostReplyDoesNotBlockQueue() {
     let (rig, master) = rig(2_000)
     let holder = rig.connect()
     let first = rig.connect()
@@ -121,7 +121,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func whoLeavesWaitsForNothing() {
+  @Test func disconnectedWaiterLeavesQueue() {
     let (rig, _) = rig(5_000)
     let holder = rig.connect()
     let waiters = [rig.connect(), rig.connect()]

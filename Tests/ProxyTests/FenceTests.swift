@@ -9,7 +9,7 @@ import Testing
 /// While a failover may be replacing the master, writes wait and reads go on.
 @Suite struct WriteFence {
   @Test(arguments: ["SET a 1", "INCR a", "EVALSHA x 0", "PUBLISH c x", "SOMETHING a", "MULTI"])
-  func keepsBack(_ command: String) {
+  func fenceDelaysWritesButNotOtherClientsReads(_ command: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -94,7 +94,7 @@ import Testing
 
   /// The master answers while this process gets no time, and may have been replaced before that.
   @Test(arguments: [true, false])
-  func whatWasAnsweredDuringAStandstillIsHeldUntilTheMasterWasLookedAt(isUsed: Bool) {
+  func replyReceivedDuringStallIsHeldUntilMasterIsVerified(isUsed: Bool) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = connectAnswered(rig, master, "SET a 1") {
@@ -119,7 +119,7 @@ import Testing
   }
 
   /// The view was on its way when this thread got no time: the node may be replaced since then.
-  @Test func anOlderViewDoesNotEndTheDoubtOfAStandstill() {
+  @Test func viewFromBeforeStallDoesNotResumeWrites() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -137,7 +137,7 @@ import Testing
   }
 
   /// The thread is held up between taking a write and sending it.
-  @Test func aWriteThatIsUnderWayAtAQuietTimeWaitsForTheNews() {
+  @Test func writeInFlightDuringIdleGapIsHeldForFreshView() {
     let rig = Rig.serving(FakeMaster())
     let writer = rig.connect()
     rig.send(writer, "GET a")
@@ -153,7 +153,7 @@ import Testing
   }
 
   /// Nothing happened, or this process stood still for a moment, and missed how a failover began.
-  @Test(arguments: [true, false]) func afterAQuietTimeAWriteWaitsForTheNews(isReplaced: Bool) {
+  @Test(arguments: [true, false]) func firstWriteAfterIdleGapIsHeldForFreshView(isReplaced: Bool) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let (writer, reader) = (rig.connect(), rig.connect())
@@ -182,7 +182,9 @@ import Testing
   @Test(arguments: [
     ("SET a 1", "+OK", 1), ("INCR a", "-UNCERTAIN", 0), ("DEL a", ":0", 1),
   ])
-  func heldRepliesAtTheSwitch(_ command: String, _ reply: String, _ executedThere: Int) {
+  func heldWritesAreRetriedOrUncertainAfterSwitch(
+    _ command: String, _ reply: String, _ executedThere: Int
+  ) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = connectAnswered(rig, master, command) { rig.fence() }
@@ -194,7 +196,7 @@ import Testing
   }
 
   @Test(arguments: ["SET a 1", "INCR a"])
-  func noReplyIsHeldLongerThanAnybodyWaits(_ command: String) {
+  func heldReplyBecomesUncertainAtDeadline(_ command: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 500 }
     let client = connectAnswered(rig, master, command) { rig.fence() }
@@ -207,7 +209,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func heldRepliesAreGivenWhenTheOldMasterStays() {
+  @Test func heldRepliesAreReleasedIfOldMasterStays() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -249,7 +251,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func abandonedPromisesAreCounted() {
+  @Test func writesToAbandonedMasterCountAsPossiblyLost() {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.announce(.serving(isProvisional: true))
@@ -260,7 +262,7 @@ import Testing
       rig.upstream.meter.failover.possiblyLost.list == ["SET session:*", "SET *", "SET sess:*"])
   }
 
-  @Test func confirmedPromisesAreNot() {
+  @Test func writesToConfirmedMasterDoNotCountAsLost() {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.announce(.serving(isProvisional: true))

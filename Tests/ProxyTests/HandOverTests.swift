@@ -14,7 +14,7 @@ import Testing
     rig.pump()
   }
 
-  @Test func whoWaitsForNothingGoesOnWithTheNextDaemon() throws {
+  @Test func idleClientIsHandedOverWithItsState() throws {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.send(client, "HELLO 3 SETNAME web:1", "CLIENT SETINFO LIB-NAME redis-py", "SELECT 2")
@@ -33,7 +33,7 @@ import Testing
   }
 
   /// What it sends meanwhile stays in its connection.
-  @Test func whoIsOwedRepliesGetsThemHere() {
+  @Test func pendingRepliesAreDeliveredBeforeHandOver() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -49,7 +49,7 @@ import Testing
   }
 
   /// Redis has refused it for now, or its master is gone.
-  @Test(arguments: [true, false]) func whoWaitsForAnotherTryGoesOnWithTheNextDaemon(isGone: Bool) {
+  @Test(arguments: [true, false]) func commandsAwaitingRetryAreHandedOver(isGone: Bool) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -66,7 +66,7 @@ import Testing
   }
 
   /// There may be no next daemon: what is written already is answered, for a moment.
-  @Test func whoHasWrittenMoreIsServedFirst() {
+  @Test func unreadInputIsServedBeforeHandOver() {
     let rig = Rig.serving()
     let client = rig.connect()
     client.hasUnreadInput = true
@@ -78,7 +78,7 @@ import Testing
   }
 
   /// `nc -N`: the next daemon reads the end again.
-  @Test func whoWritesNoMoreGoesAlongToo() {
+  @Test func halfClosedClientIsHandedOver() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -100,7 +100,7 @@ import Testing
     ["CLIENT REPLY OFF"], ["CLIENT REPLY SKIP"], ["HELLO 3", "CLIENT TRACKING ON"],
     ["HOLDFAST.DURABILITY REPLICATED REPLICAS 1 TIMEOUT 70"],
   ])
-  func othersMustConnectAgain(_ lines: [String]) {
+  func clientsWithUntransferableStateAreClosed(_ lines: [String]) {
     let rig = Rig.serving()
     let client = rig.connect()
     for line in lines { rig.send(client, line) }
@@ -121,7 +121,7 @@ import Testing
     #expect(rig.handedOver.map(\.id) == [client.id])
   }
 
-  @Test func thereIsOnlySoMuchRoom() {
+  @Test func clientsAboveHandOverLimitAreClosed() {
     let rig = Rig.serving()
     let clients = (0..<5).map { _ in rig.connect() }
     for client in clients { rig.send(client, "PING") }
@@ -131,7 +131,7 @@ import Testing
     #expect(rig.worker.isDrained)
   }
 
-  @Test func networkClientsConnectAgain() {
+  @Test func tcpClientsAreNotHandedOver() {
     let rig = Rig.serving()
     let client = rig.connect(nil, .tcp)
     rig.send(client, "PING")
@@ -140,7 +140,7 @@ import Testing
     #expect(rig.handedOver.isEmpty && client.isClosed)
   }
 
-  @Test func itsLocksAreNotFreed() throws {
+  @Test func locksSurviveHandOver() throws {
     let rig = Rig.serving()
     _ = try rig.connectLockHolder()
     Self.drain(rig)
@@ -166,7 +166,7 @@ import Testing
     #expect(next.unread.isEmpty)
   }
 
-  @Test func theSettingsOfTheNextDaemonCount() throws {
+  @Test func newProcessAppliesItsOwnSettings() throws {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.send(client, "PING")
@@ -186,7 +186,7 @@ import Testing
   }
 
   /// A worker's wait, a request that found no master, half a request: the next daemon takes them.
-  @Test func whatNobodyHasTakenGoesAlong() throws {
+  @Test func blockedAndPartialRequestsAreHandedOver() throws {
     let former = FakeMaster()
     former.isPatient = true
     let rig = Rig.serving(former)
@@ -220,7 +220,7 @@ import Testing
     #expect(seconds > 15 && seconds < 20, "the time that is left: \(wait)")
   }
 
-  @Test func whoWaitsForAMasterWaitsInTheNextDaemon() throws {
+  @Test func waitForMasterKeepsItsDeadlineAcrossHandOver() throws {
     let rig = Rig()
     rig.announce(.waiting(reason: "nobody answers"))
     let client = rig.connect()
@@ -242,7 +242,7 @@ import Testing
     #expect(same.replies().first?.hasPrefix("-NOMASTER") == true, "its time is not longer")
   }
 
-  @Test func whoWaitsForALockAsksTheNextDaemon() throws {
+  @Test func lockWaitIsHandedOverWithRemainingTime() throws {
     let rig = Rig.serving()
     let client = rig.connect()
     let lock = "SESSION.LOCK \(SessionCommandTests.id) WAIT"
@@ -257,7 +257,7 @@ import Testing
     #expect(rig.worker.isDrained && client.replies().isEmpty)
   }
 
-  @Test func anotherVersionsStateIsNotUnderstood() {
+  @Test func rejectsStateInUnknownFormat() {
     let values: [RESPValue] = [
       .null, .array([]), .array([RESPValue](repeating: .integer(2), count: 10)),
       .array([.integer(2), .integer(-1)] + [RESPValue](repeating: .bulk([]), count: 7)),

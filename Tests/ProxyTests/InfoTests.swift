@@ -39,9 +39,9 @@ private func count(_ line: String, _ master: FakeMaster) -> Int {
   master.log.filter { $0 == line }.count
 }
 
-@Suite("INFO is the master's, but for what the daemon must say itself")
+@Suite("INFO merges the master's fields with the daemon's")
 struct InfoTests {
-  @Test func mastersFieldsAndOnesOwn() {
+  @Test func mergesMasterAndDaemonFields() {
     let rig = Rig.serving(master()) {
       $0.port = 6390
       $0.hostClientsMax = 500
@@ -73,7 +73,7 @@ struct InfoTests {
     #expect(info["slave0"] == nil && info["slave1"] == nil, "nobody goes round the daemon")
   }
 
-  @Test func sectionsAreAskedForAsSuch() {
+  @Test func forwardsOnlyRequestedSections() {
     let master = master()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -89,7 +89,7 @@ struct InfoTests {
     #expect(master.log.count == before, "not asked")
   }
 
-  @Test func isAskedOnceASecondWhoeverAsks() {
+  @Test func replyIsCachedForOneSecondAcrossClients() {
     let master = master()
     let rig = Rig.serving(master)
     master.isHoldingReplies = true
@@ -114,7 +114,7 @@ struct InfoTests {
   }
 
   /// However long it takes: who waits for it gets it, and asks no more.
-  @Test func aSlowAnswerIsNewToThoseWhoWait() {
+  @Test func slowReplyIsDeliveredWithoutSecondQuery() {
     let master = master()
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 60_000 }
     let client = rig.connect()
@@ -128,7 +128,7 @@ struct InfoTests {
     #expect(count("INFO", master) == 1)
   }
 
-  @Test func withoutAMasterItSaysAtOnceWhatIsKnown() {
+  @Test func returnsKnownFieldsImmediatelyWithoutMaster() {
     let rig = Rig.serving(master())
     let client = rig.connect()
     rig.announce(.waiting(reason: "gone"))
@@ -167,7 +167,7 @@ struct InfoTests {
     #expect(info["holdfast_state"] == "waiting" && info["redis_version"] == nil)
   }
 
-  @Test func aLostConnectionIsNoEnd() {
+  @Test func retriesAfterConnectionLoss() {
     let master = master()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -195,7 +195,7 @@ struct InfoTests {
   }
 
   @Test(arguments: ["NOPERM this user has no permissions", "BUSY Redis is busy running a script."])
-  func whatRedisDoesNotTellIsLeftOut(_ error: String) {
+  func omitsMasterFieldsIfRedisRejectsInfo(_ error: String) {
     let master = master()
     let rig = Rig.serving(master)
     master.fault = { line, _ in line == "INFO" ? .error(error) : nil }
@@ -203,14 +203,14 @@ struct InfoTests {
     #expect(info["holdfast_state"] == "serving" && info["maxmemory"] == nil)
   }
 
-  @Test func otherErrorsAreRedisOwn() {
+  @Test func passesOtherErrorsThrough() {
     let master = master()
     let rig = Rig.serving(master)
     master.fault = { line, _ in line == "INFO a b" ? .error("ERR syntax error") : nil }
     #expect(rig.send(rig.connect(), "INFO a b") == ["-ERR syntax error"])
   }
 
-  @Test func anEndlessAnswerIsRefused() {
+  @Test func rejectsOversizedReply() {
     let master = master()
     let rig = Rig.serving(master)
     master.info = String(repeating: "errorstat_X:count=1\r\n", count: 60_000)
@@ -220,7 +220,7 @@ struct InfoTests {
   }
 
   /// Each asks something else: all are answered, and no more is kept than a few.
-  @Test func manyQuestionsAreBounded() {
+  @Test func concurrentQueriesAreBounded() {
     let master = master()
     let rig = Rig.serving(master)
     master.isHoldingReplies = true
@@ -248,7 +248,7 @@ struct InfoTests {
     #expect(longest < 500, "64 names are enough")
   }
 
-  @Test func openedItIsRedisOwn() {
+  @Test func explicitlyAllowedInfoPassesThrough() {
     let master = master()
     let rig = Rig.serving(master) { $0.opened = ["INFO"] }
     let client = rig.connect()
@@ -260,7 +260,7 @@ struct InfoTests {
   }
 
   /// It is answered in its turn, also for a client with a connection of its own.
-  @Test func onALeasedConnection() {
+  @Test func worksOnDedicatedConnection() {
     let rig = Rig.serving(master())
     let client = rig.connect()
     let replies = rig.send(client, "WATCH a", "INFO", "UNWATCH", "HELLO 3", "SUBSCRIBE x", "INFO")
@@ -271,7 +271,7 @@ struct InfoTests {
     #expect(rig.upstream.pool.spares.count == 1, "given back")
   }
 
-  @Test func whoLeavesWaitsForNothing() {
+  @Test func disconnectCancelsWait() {
     let master = master()
     let rig = Rig.serving(master)
     master.isHoldingReplies = true
@@ -286,9 +286,9 @@ struct InfoTests {
   }
 }
 
-@Suite("CONFIG GET is the master's, without its secrets")
+@Suite("CONFIG GET returns the master's settings without secrets")
 struct ConfigGetTests {
-  @Test func valuesAreTheMasters() {
+  @Test func returnsMasterValuesWithDaemonOverrides() {
     let master = master()
     let rig = Rig.serving(master) {
       $0.idleClientMilliseconds = 60_000
@@ -312,7 +312,7 @@ struct ConfigGetTests {
     #expect(rig.send(rig.connect(), "CONFIG GET \(name)") == ["[]"])
   }
 
-  @Test func whatTheDaemonDecidesNeedsNoRedis() {
+  @Test func daemonOwnedSettingsNeedNoMaster() {
     let rig = Rig()
     let client = rig.connect()
     #expect(
@@ -320,7 +320,7 @@ struct ConfigGetTests {
         == ["[TIMEOUT 0 maxclients 10000]"])
   }
 
-  @Test func anACLIsSaid() {
+  @Test func returnsACLErrorUnlessValueIsKnown() {
     let master = master()
     let rig = Rig.serving(master)
     let refusal = "NOPERM this user has no permissions to run the 'config|get' command"
@@ -373,7 +373,7 @@ struct ConfigGetTests {
   }
 
   /// A master that stands still: the wait is bounded.
-  @Test func aFrozenMasterIsNoMaster() {
+  @Test func frozenMasterCausesNoMasterError() {
     let master = master()
     let rig = Rig.serving(master) {
       $0.waitMilliseconds = 2_000
@@ -387,7 +387,7 @@ struct ConfigGetTests {
     #expect(replies.count == 2 && replies[0].hasPrefix("-NOMASTER") && replies[1] == "a")
   }
 
-  @Test func whoMaySetIsToldWhatWasSet() {
+  @Test func bypassesCacheIfConfigSetIsAllowed() {
     let master = master()
     let rig = Rig.serving(master) { $0.opened = ["CONFIG|SET"] }
     let client = rig.connect()
@@ -396,7 +396,7 @@ struct ConfigGetTests {
     #expect(rig.send(client, "CONFIG GET maxmemory") == ["[maxmemory 5]"])
   }
 
-  @Test func aSettingThatWasSetIsNotOld() {
+  @Test func returnsNewValueAfterConfigSet() {
     let rig = Rig.serving(master()) { $0.areKeyspaceEventsOpen = true }
     let client = rig.connect()
     rig.send(client, "CONFIG GET notify*")

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite("What ends a script reaches a busy Redis")
+@Suite("Commands that stop a script reach a busy Redis")
 struct InterruptTests {
   private func busy(_ master: FakeMaster) -> Rig {
     let rig = Rig.serving(master) { $0.opened = ["SCRIPT|KILL", "FUNCTION|KILL", "SHUTDOWN"] }
@@ -14,7 +14,7 @@ struct InterruptTests {
     return rig
   }
 
-  @Test func pastTheQueueOnAWarmConnection() {
+  @Test func scriptKillBypassesQueueOnSpareConnection() {
     let master = FakeMaster()
     let rig = busy(master)
     master.isBusy = false
@@ -42,7 +42,7 @@ struct InterruptTests {
   }
 
   /// A function runs, and Redis says so: that is the answer.
-  @Test func aRefusalIsNotTriedAgain() {
+  @Test func rejectedScriptKillIsNotRetried() {
     let master = FakeMaster()
     let rig = busy(master)
     let text =
@@ -52,7 +52,7 @@ struct InterruptTests {
     rig.expectNothingHeld()
   }
 
-  @Test func itsConnectionIsLost() {
+  @Test func lostShutdownReplyIsUncertain() {
     let master = FakeMaster()
     let rig = busy(master)
     master.fault = { line, _ in line == "SHUTDOWN NOSAVE" ? .dropAfter : nil }
@@ -64,12 +64,12 @@ struct InterruptTests {
     rig.expectNothingHeld()
   }
 
-  @Test func refusedUnlessOpened() {
+  @Test func scriptKillIsDeniedByDefault() {
     let rig = Rig.serving()
     #expect(rig.send(rig.connect(), "SCRIPT KILL")[0].hasPrefix("-DENIED"))
   }
 
-  @Test func onAConnectionOfItsOwnAlready() {
+  @Test func scriptKillUsesExistingDedicatedConnection() {
     let master = FakeMaster()
     let rig = busy(master)
     master.isBusy = false

@@ -7,7 +7,7 @@ import Testing
   private static let all: [KeyHashes] = [.none, [1], [2], [1, 2], [3, 4], .any]
 
   /// Beside plain sets, in which `any` is a set with everything.
-  @Test func likeSets() {
+  @Test func overlapAndUnionMatchSetSemantics() {
     func set(_ hashes: KeyHashes) -> Set<Int> {
       switch hashes {
       case .none: []

@@ -25,7 +25,7 @@ import Testing
     return place
   }
 
-  @Test func itIsSentFromWhereItWasCollected() throws {
+  @Test func largeCommandIsSentWithoutCopying() throws {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -39,7 +39,7 @@ import Testing
   }
 
   @Test(arguments: [3 << 20, 8 << 20, 60 << 20])
-  func itsBufferGrowsWithWhatWasAnnouncedAndSent(announced: Int) throws {
+  func bufferGrowthIsBoundedByDeclaredAndReceivedSize(announced: Int) throws {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.push(client, Array("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$\(announced)\r\n".utf8))
@@ -60,7 +60,7 @@ import Testing
     }
   }
 
-  @Test func othersGoAroundIt() {
+  @Test func otherClientsMoveToAnotherLink() {
     let rig = Rig.serving { $0.linksPerGroup = 2 }
     let clients = (0..<3).map { _ in rig.connect() }
     for client in clients { rig.send(client, "GET a") }
@@ -76,7 +76,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func itKeepsItsPlaceBetweenOthers(isLinkLost: Bool) {
+  func largeCommandKeepsItsOrder(isLinkLost: Bool) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.linksPerGroup = 1 }
     let (before, greedy, behind) = (rig.connect(), rig.connect(), rig.connect())

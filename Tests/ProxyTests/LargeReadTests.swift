@@ -42,7 +42,7 @@ import Testing
     deliverInPieces(rig)
   }
 
-  @Test func theSameReadTakesTurnsAndOthersGoOn() {
+  @Test func repeatedLargeReadIsThrottledWithoutDelayingOthers() {
     let rig = rig()
     let readers = [rig.connect(), rig.connect()]
     for reader in readers { #expect(rig.send(reader, "GET big", "GET a") == []) }
@@ -60,7 +60,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aReadWhoseTurnComesTooLateIsRefused() {
+  @Test func throttledReadFailsAtDeadline() {
     let rig = rig { $0.waitMilliseconds = 200 }
     let reader = rig.connect()
     rig.send(reader, "GET big", "GET a")
@@ -71,7 +71,7 @@ import Testing
   }
 
   /// Drivers of Node and Java send all that an app asks over one connection.
-  @Test func aConnectionThatAsksTooOftenIsNotHeldUpForEver() {
+  @Test func pipelinedLargeReadsShareOneDeadline() {
     let rig = rig { $0.waitMilliseconds = 1_000 }
     let reader = rig.connect()
     rig.push(reader, Rig.bytes(Array(repeating: "GET big", count: 20) + ["GET a"]))
@@ -81,7 +81,7 @@ import Testing
     #expect(rig.send(reader, "GET big") == [], "its next read may wait again")
   }
 
-  @Test func othersWaitHoweverLongRedisTakesForTheReply() {
+  @Test func identicalReadsWaitWhileOneIsInFlight() {
     let rig = rig()
     master.isHoldingReplies = true
     for _ in 0..<3 { rig.send(rig.connect(), "GET big") }
@@ -89,7 +89,7 @@ import Testing
     #expect(readCount == 2)
   }
 
-  @Test func theWaitForATurnIsNoWaitForAMaster() {
+  @Test func throttledTimeDoesNotCountTowardMasterWait() {
     let rig = rig { $0.waitMilliseconds = 1_000 }
     let reader = rig.connect()
     rig.send(reader, "GET big")
@@ -101,7 +101,7 @@ import Testing
     #expect(reader.replies().map { $0.prefix(9) } == ["-NOMASTER"])
   }
 
-  @Test func aDaemonThatStopsAnswersWhoWaits() {
+  @Test func shutdownFailsThrottledReads() {
     let rig = rig()
     let reader = rig.connect()
     rig.send(reader, "GET big")
@@ -127,7 +127,7 @@ import Testing
     #expect(rig.worker.context.waiting.count(.throttle) == 1)
   }
 
-  @Test func aReadWhoseReplyHasShrunkIsFreeAgain() {
+  @Test func throttlingEndsOnceReplyShrinks() {
     let rig = rig()
     let reader = rig.connect()
     #expect(rig.send(reader, "SET big small", "GET big") == ["+OK"])
@@ -136,13 +136,13 @@ import Testing
     #expect(rig.worker.context.budget.largeReads.isEmpty)
   }
 
-  @Test func theSettingSwitchesItOff() {
+  @Test func zeroRateDisablesThrottling() {
     let rig = rig { $0.largeReadBytesPerSecond = 0 }
     rig.send(rig.connect(), "GET big")
     #expect(readCount == 2)
   }
 
-  @Test func fewReadsAreRememberedAndNoneForLong() {
+  @Test func trackedReadsAreBoundedAndExpire() {
     var reads = LargeReads()
     for key in UInt8(0)..<17 {
       reads.note([key], database: 0, replyBytes: 1 << 40, bytesPerSecond: 1, at: 0)

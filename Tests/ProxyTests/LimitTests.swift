@@ -77,7 +77,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func whoIsOwedNothingGoesAroundABusyLink() throws {
+  @Test func clientWithoutPendingRepliesAvoidsBusyLink() throws {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.linksPerGroup = 2 }
     let clients = (0..<3).map { _ in rig.connect() }
@@ -136,7 +136,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func allTogetherHaveTooMuchInFlight() {
+  @Test func totalInFlightLimitReturnsOverloaded() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.inFlightMax = 3 }
     let clients = (0..<3).map { _ in rig.connect() }
@@ -196,7 +196,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 
   /// Its replies have grown while it waited for one of them.
-  @Test func whoWritesAllAndReadsThenIsServed() {
+  @Test func servesClientThatWritesWholePipelineBeforeReading() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.inFlightPerClientMax = 100 }
     let client = rig.connect()
@@ -246,7 +246,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 
   /// A client that waits is not idle, nor is one that has just got its answer.
-  @Test func whoWaitsIsNotIdle() {
+  @Test func waitingClientIsNotIdle() {
     let master = FakeMaster()
     master.isPatient = true
     let rig = Rig.serving(master) { $0.idleClientMilliseconds = 1_000 }
@@ -267,7 +267,7 @@ private func words(_ replies: [String]) -> [String] {
 }
 
 @Suite struct DisconnectingClientTests {
-  @Test func midCommandLeaveNothingToTheNextInTheirPlace() {
+  @Test func pendingRepliesNeverReachClientWithReusedHandle() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let first = rig.connect()
@@ -287,7 +287,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func whileTheirCommandsWaitToBeSentAgain() {
+  @Test func disconnectCancelsPendingRetries() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let first = rig.connect()
@@ -305,7 +305,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func whileTheyWait() {
+  @Test func disconnectRemovesClientFromWaitQueues() {
     let rig = Rig { $0.leasesMax = 1 }
     let waiting = rig.connect()
     rig.push(waiting, "GET a", "PING")
@@ -325,7 +325,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func inTheMiddleOfARequest() {
+  @Test func disconnectFreesPartialRequest() {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.push(client, Array("*2\r\n$3\r\nGET\r\n$100\r\nabc".utf8))
@@ -341,7 +341,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func aListOfClientsSaysWhatEachDoes() {
+  @Test func clientListShowsEachClientsState() {
     let rig = Rig.serving(FakeMaster())
     let (subscriber, popper, asker) = (rig.connect(), rig.connect(), rig.connect())
     rig.push(subscriber, "PSUBSCRIBE a* b*", "SUBSCRIBE c")

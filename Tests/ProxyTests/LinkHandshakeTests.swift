@@ -63,7 +63,7 @@ import Testing
     #expect(handshake.receive(.simple("OK")) == .failed(.refused("Redis sent an unexpected reply")))
   }
 
-  @Test func predecessorsAreEndedOnlyOnceTheProcessIsKnown() {
+  @Test func killsStaleConnectionsOnlyAfterVerifyingRunID() {
     var (handshake, request) = begin(Case(staleConnections: [3, 4]))
     #expect(!request.contains { $0.contains("KILL") })
     #expect(handshake.receive(hello()) == .more)
@@ -75,7 +75,7 @@ import Testing
     #expect(handshake.receive(.integer(0)) == .ready(facts), "already gone is as good")
   }
 
-  @Test func predecessorThatCannotBeEnded() {
+  @Test func reportsStaleConnectionThatCannotBeKilled() {
     var uncertain = facts
     uncertain.areStaleConnectionsKilled = false
     var (refused, _) = begin(Case(staleConnections: [3]))
@@ -88,7 +88,7 @@ import Testing
     #expect(mixed.receive(.integer(1)) == .ready(uncertain))
   }
 
-  @Test func anotherProcessIsToldApartBeforeAnythingIsKilled() {
+  @Test func detectsChangedRunIDBeforeKillingConnections() {
     var (handshake, _) = begin(Case(runID: "b", staleConnections: [3]))
     _ = handshake.receive(hello(role: "replica"))
     #expect(handshake.receive(info) == .failed(.runIDChanged("a")))
@@ -97,7 +97,7 @@ import Testing
   }
 
   /// `INFO` may be forbidden, `HELLO` cannot be.
-  @Test(arguments: ["master", "replica"]) func whatAnACLForbidsIsDoneWithout(role: String) {
+  @Test(arguments: ["master", "replica"]) func fallsBackToHelloIfACLForbidsInfo(role: String) {
     var (handshake, _) = begin()
     #expect(handshake.receive(hello(role: role)) == .more)
     let known = LinkFacts(clientID: 7, redisVersion: "7.0.1")

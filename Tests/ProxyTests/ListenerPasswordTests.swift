@@ -33,7 +33,7 @@ import Testing
     #expect(rig.asks.isEmpty)
   }
 
-  @Test func theOtherEntranceIsOpen() {
+  @Test func otherListenersNeedNoPassword() {
     let rig = guarded()
     #expect(rig.send(rig.connect(), "PING") == ["+PONG"])
     #expect(rig.send(rig.connect(nil, .inside), "PING") == ["+PONG"])
@@ -43,7 +43,7 @@ import Testing
     "AUTH s3cret", "AUTH default s3cret", "HELLO 3 AUTH default s3cret",
     "HELLO 2 AUTH default s3cret",
   ])
-  func thePasswordOpens(_ line: String) {
+  func correctPasswordAuthenticates(_ line: String) {
     let rig = guarded()
     let client = rig.connect(nil, .tcp)
     #expect(rig.send(client, line)[0].hasPrefix("-") == false)
@@ -58,7 +58,7 @@ import Testing
     "AUTH wrong", "AUTH s3cre", "AUTH s3crets", "AUTH ''", "AUTH admin s3cret",
     "AUTH default s3cres", "HELLO 3 AUTH default nope", "HELLO 3 AUTH other s3cret",
   ])
-  func anythingElseDoesNot(_ line: String) {
+  func wrongCredentialsAreRejected(_ line: String) {
     let rig = guarded()
     let client = rig.connect(nil, .tcp)
     #expect(rig.send(client, line, "GET a").isEmpty, "a guess is answered a little later")
@@ -66,7 +66,7 @@ import Testing
     #expect(client.replies() == [Self.wrong, Self.noAuthentication])
   }
 
-  @Test func aChangedPasswordCountsAtOnce() {
+  @Test func changedPasswordAppliesImmediately() {
     let rig = guarded()
     rig.worker.context.configuration.password = { _ in "other" }
     let client = rig.connect(nil, .tcp)
@@ -76,7 +76,7 @@ import Testing
   }
 
   /// An unreadable file has an empty password, which nobody has.
-  @Test func anEmptyPasswordOpensNothing() {
+  @Test func emptyPasswordNeverAuthenticates() {
     let rig = guarded { $0.password = { _ in "" } }
     let client = rig.connect(nil, .tcp)
     rig.send(client, "AUTH ''", "AUTH x")
@@ -84,7 +84,7 @@ import Testing
     #expect(client.replies() == [Self.wrong, Self.wrong])
   }
 
-  @Test func strangersCannotMakeTheDaemonHoldMuch() {
+  @Test func limitsRequestSizeBeforeAuthentication() {
     let rig = guarded()
     for line in ["*11\r\n", "*2\r\n$4\r\nAUTH\r\n$16385\r\n"] {
       let client = rig.connect(nil, .tcp)
@@ -95,7 +95,7 @@ import Testing
     }
   }
 
-  @Test func whoSaysNothingIsClosed() {
+  @Test func unauthenticatedClientTimesOut() {
     let rig = guarded()
     let silent = rig.connect(nil, .tcp)
     let known = rig.connect(nil, .tcp)
@@ -107,7 +107,7 @@ import Testing
   }
 
   /// A pool's connection may be older than the time that a new one has.
-  @Test func resetStartsTheTimeAgain() {
+  @Test func resetRestartsAuthenticationTimeout() {
     let rig = guarded()
     let client = rig.connect(nil, .tcp)
     rig.send(client, "AUTH s3cret")
@@ -117,7 +117,7 @@ import Testing
     #expect(rig.send(client, "AUTH s3cret") == ["+OK"])
   }
 
-  @Test func aBrowsersRequestIsCutShort() {
+  @Test func httpRequestClosesConnection() {
     let rig = guarded()
     let client = rig.connect(nil, .tcp)
     rig.push(client, Array("POST / HTTP/1.1\r\nHost: a\r\n\r\nAUTH guess\r\n".utf8))
@@ -127,7 +127,7 @@ import Testing
   }
 
   /// Root has no password at hand at 2 a.m., and the kernel vouches for it.
-  @Test func administratorsNeedNoneForTheirCommands() {
+  @Test func administratorsNeedNoPasswordForAdminCommands() {
     let rig = guarded {
       $0.guarded = [.socket, .tcp]
       var policy = AccessPolicy()
@@ -195,7 +195,7 @@ import Testing
     #expect(rig.send(rig.connect(), line) == [answer])
   }
 
-  @Test func aNameInHelloStays() {
+  @Test func helloSetsClientName() {
     let rig = Rig.serving()
     let client = rig.connect()
     #expect(

@@ -25,7 +25,7 @@ extension Rig {
   private let lock = "SESSION.LOCK \(SessionCommandTests.id)"
 
   /// As `nc` and scripts in a pipe do it.
-  @Test func whoSendsNoMoreIsClosedOnceTheHostHasAnswered() throws {
+  @Test func halfClosedClientGetsLockListBeforeClose() throws {
     let rig = Rig.serving(FakeMaster())
     let client = rig.connect()
     rig.push(client, "HOLDFAST.LOCKS", "PING")
@@ -46,7 +46,7 @@ extension Rig {
     #expect(other.replies() == [":0"] && other.isClosed)
   }
 
-  @Test func areAskedOnceAllBeforeThemIsDone() throws {
+  @Test func lockRequestKeepsPipelineOrder() throws {
     let master = SessionCommandTests.master()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -68,7 +68,7 @@ extension Rig {
   }
 
   /// Clients of the daemon before have seen no restart.
-  @Test func waitForTheFirstMasterForAMoment() {
+  @Test func lockRequestWaitsBrieflyForFirstMaster() {
     let rig = Rig()
     rig.announce(.waiting(reason: "nobody was asked yet"))
     let early = rig.connect()
@@ -87,7 +87,7 @@ extension Rig {
   }
 
   /// An app sees no difference to a command that found no master.
-  @Test func aLockThatNobodyCouldGiveIsCounted() throws {
+  @Test func lockFailureWithoutMasterIsCounted() throws {
     let rig = Rig.serving(SessionCommandTests.master())
     let client = rig.connect()
     for answer in ["NOMASTER no lock is given", "LOCKBUSY the lock is held"] {
@@ -129,7 +129,7 @@ extension Rig {
   }
 
   /// A failover would give the lock to another as well.
-  @Test func callsWaitForReplicasWhereTheSettingsSaySo() {
+  @Test func callsWaitForReplicasIfConfigured() {
     for (replicas, answer) in [(2, "[OK :7]"), (0, "-UNREPLICATED")] {
       let rig = Rig.serving(SessionCommandTests.master(replicas: replicas)) {
         $0.durability = .replicated(.all, timeoutMilliseconds: 300)
@@ -145,7 +145,7 @@ extension Rig {
   }
 
   /// They are different clients' calls: none waits for the end of another.
-  @Test func callsThatWaitTogetherEndTogether() {
+  @Test func waitingCallsTimeOutIndependently() {
     let rig = Rig { $0.waitMilliseconds = 500 }
     for ticket in UInt64(1)...4 {
       rig.worker.run(
@@ -160,7 +160,7 @@ extension Rig {
     rig.expectNothingHeld()
   }
 
-  @Test func aProcessIsSettledOnceWhatItSentIsAnswered() {
+  @Test func exitedProcessSettlesAfterItsCommandsComplete() {
     let master = SessionCommandTests.master()
     let rig = Rig.serving(master)
     let client = rig.connect(Peer(pid: 1, uid: 2, gid: 3, processKey: 9))
@@ -190,7 +190,7 @@ extension Rig {
   }
 
   /// A queue's worker on the same host may wait for hours.
-  @Test func whoWaitsForDataHoldsUpNobodysEnd() {
+  @Test func blockedClientDoesNotDelayAnotherProcessCleanup() {
     let rig = Rig.serving(SessionCommandTests.master())
     let worker = rig.connect(Peer(pid: 1, uid: 2, gid: 3, processKey: 8))
     rig.send(worker, "BLPOP jobs 0")
@@ -207,7 +207,7 @@ extension Rig {
   }
 
   /// A lock that was given in an answer which nobody has read is nobody's.
-  @Test func itIsToldWhetherTheLastAnswerWasRead() throws {
+  @Test func reportsUnreadLockReplyOnDisconnect() throws {
     let rig = Rig.serving(SessionCommandTests.master())
     for (isAnswered, hasUnread) in [(true, false), (true, true), (false, false)] {
       rig.unread = []
@@ -225,7 +225,7 @@ extension Rig {
     }
   }
 
-  @Test func theEndOfAConnectionIsTold() {
+  @Test func reportsDisconnectOnlyForLockClients() {
     let rig = Rig.serving(SessionCommandTests.master())
     let client = rig.connect()
     let other = rig.connect()

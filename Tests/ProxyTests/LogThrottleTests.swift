@@ -8,7 +8,7 @@ import Testing
 
 /// What a client can cause as often as it likes is told now and then.
 struct LogThrottleTests {
-  @Test func oneThingIsToldOnceInTenSeconds() {
+  @Test func logsEachKeyOncePerTenSeconds() {
     var limiter = NoteLimiter(countMax: 4)
     #expect(limiter.admit("a", at: 0) == 0)
     #expect((1..<100).allSatisfy { limiter.admit("a", at: Int64($0) * 100) == nil })
@@ -16,7 +16,7 @@ struct LogThrottleTests {
     #expect(limiter.admit("b", at: 10_000) == 0)
   }
 
-  @Test func thingsAreNotRememberedForEver() {
+  @Test func trackedKeysAreBoundedAndExpire() {
     var limiter = NoteLimiter(countMax: 4)
     let told = (0..<1000).filter { limiter.admit("\($0)", at: 0) != nil }
     #expect(told.count == 4 && limiter.count == 4)
@@ -28,7 +28,9 @@ struct LogThrottleTests {
 
   /// `REPORT` answers with a mark, `ENFORCE` with a refusal; each may be asked for by every request
   /// of a page.
-  @Test(arguments: [true, false]) func aMismatchIsToldOnceASession(isEnforced: Bool) {
+  @Test(arguments: [true, false]) func bindingMismatchLoggingIsRateLimitedPerSession(
+    isEnforced: Bool
+  ) {
     let master = SessionCommandTests.master()
     let words: [RESPValue] = [
       .bulk(Array((isEnforced ? "MISMATCH" : "OK").utf8)), .integer(5000), .integer(0),
@@ -58,7 +60,7 @@ struct LogThrottleTests {
     return String(repeating: "0", count: 64 - digits.count) + digits
   }
 
-  @Test func aPoolThatIsFullAgainAndAgain() {
+  @Test func poolExhaustionLoggingIsRateLimited() {
     let rig = Rig.serving {
       $0.leasesMax = 1
       $0.waitMilliseconds = 60_000

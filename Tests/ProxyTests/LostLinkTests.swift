@@ -12,7 +12,7 @@ private func words(_ replies: [String]) -> [String] {
 }
 
 @Suite struct MasterWaitTests {
-  @Test func waitsUntilThereIsOne() {
+  @Test func requestsWaitUntilMasterIsAvailable() {
     let rig = Rig()
     let client = rig.connect()
     #expect(rig.send(client, "SET a 1", "PING", "GET a").isEmpty)
@@ -25,7 +25,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func oneDeadlineForAllThatWasSent() {
+  @Test func pipelineSharesOneDeadline() {
     let rig = Rig { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()
     rig.send(client, "SET a 1", "GET a", "PING")
@@ -40,7 +40,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func atOnceWhenNoneCanCome() {
+  @Test func failsImmediatelyIfFailoverIsImpossible() {
     let rig = Rig()
     let client = rig.connect()
     #expect(rig.send(client, "GET a").isEmpty)
@@ -55,7 +55,7 @@ private func words(_ replies: [String]) -> [String] {
       ])
   }
 
-  @Test func servingWithoutALinkWaitsToo() {
+  @Test func requestsWaitForConnectionToKnownMaster() {
     let rig = Rig { $0.waitMilliseconds = 1_000 }
     rig.isRefusing = true
     rig.serve(FakeMaster())
@@ -68,7 +68,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.reports.contains(.connectFailed))
   }
 
-  @Test func refusedConnectionsAreTriedAgainWithPatience() {
+  @Test func refusedConnectionsAreRetriedWithBackoff() {
     let rig = Rig { $0.sparesMax = 4 }
     rig.isRefusing = true
     rig.serve(FakeMaster())
@@ -106,7 +106,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(!rig.worker.awaitsMaster)
   }
 
-  @Test func silentHandshakeIsGivenUp() {
+  @Test func unansweredHandshakeTimesOut() {
     let master = FakeMaster()
     master.isFrozen = true
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 1_000 }
@@ -143,13 +143,13 @@ private func words(_ replies: [String]) -> [String] {
     ("DEL a", ":0"), ("EXPIRE a 9", ":0"), ("INCR a", "-UNCERTAIN"), ("APPEND a 1", "-UNCERTAIN"),
     ("SET a 1 NX", "-UNCERTAIN"), ("RPUSH a 1", "-UNCERTAIN"), ("WHO.KNOWS a", "-UNCERTAIN"),
   ])
-  func byItsClass(_ command: String, _ reply: String) {
+  func retryDependsOnCommandClass(_ command: String, _ reply: String) {
     let (rig, _, _, replies) = lost([command])
     #expect(replies == [reply])
     rig.expectNothingHeld()
   }
 
-  @Test func settlingUnderTheStrictPolicy() {
+  @Test func strictPolicyRetriesOnlyFullyIdempotentCommands() {
     for (command, reply) in [
       ("DEL a", "-UNCERTAIN"), ("EXPIRE a 9", "-UNCERTAIN"), ("SET a 1", "+OK"), ("GET a", "nil"),
     ] {
@@ -170,13 +170,13 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func executedOnceCommandIsNotRepeated() {
+  @Test func nonIdempotentCommandIsNotRepeated() {
     let (_, master, _, replies) = lost(["INCR a", "SET b 1"], executed: 1)
     #expect(replies == ["-UNCERTAIN", "+OK"])
     #expect(master.store.executed == ["INCR a", "SET b 1"])
   }
 
-  @Test func whatNeverLeftIsSentAgainWhateverItsClass() {
+  @Test func unsentCommandsAreAlwaysRetried() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -204,7 +204,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func anotherClientsWriteIsNoReason() {
+  @Test func anotherClientsWriteDoesNotPreventRetry() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let reader = rig.connect()
@@ -218,7 +218,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(writer.replies() == ["+OK"])
   }
 
-  @Test func commandsBehindWaitTheirTurn() {
+  @Test func laterCommandsWaitForRetry() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -250,7 +250,7 @@ private func words(_ replies: [String]) -> [String] {
 
   /// Whether a read was executed matters to nobody.
   @Test(arguments: [("SET a 1", "-UNCERTAIN"), ("GET a", "-NOMASTER")])
-  func nothingIsSentAgainPastTheDeadline(_ sent: String, _ reply: String) {
+  func nothingIsRetriedAfterDeadline(_ sent: String, _ reply: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()
@@ -282,7 +282,7 @@ private func words(_ replies: [String]) -> [String] {
     return (rig, master, client)
   }
 
-  @Test func isEndedBeforeAnythingIsSentAgain() throws {
+  @Test func staleConnectionIsKilledBeforeRetry() throws {
     let (rig, master, client) = freeze("SET a 1")
     // The new connection is read first, the old one holds the command still.
     let zombie = try #require(master.readyConnections.first { $0.isAbandoned && !$0.inbox.isEmpty })
@@ -301,7 +301,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 
   @Test(arguments: [("SET a 1", "-UNCERTAIN"), ("GET b", "nil")])
-  func thatCannotBeEnded(_ command: String, _ reply: String) {
+  func writeIsUncertainIfStaleConnectionCannotBeKilled(_ command: String, _ reply: String) {
     let (rig, master, client) = freeze(command) { master in
       master.fault = { line, _ in
         line.hasPrefix("CLIENT KILL") ? .error("NOPERM no permissions") : nil
@@ -314,7 +314,7 @@ private func words(_ replies: [String]) -> [String] {
     rig.expectNothingHeld()
   }
 
-  @Test func ofAnotherProcessIsOfNoConcern() {
+  @Test func connectionToPreviousServerNeedsNoKill() {
     let (rig, master, client) = freeze("SET a 1")
     let successor = FakeMaster(port: 6379, runID: "run-b")
     rig.cut(master)
@@ -325,7 +325,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(successor.store.executed == ["SET a 1"])
   }
 
-  @Test func restartedProcessIsNotTakenForTheOldOne() {
+  @Test func detectsRestartedServerByRunID() {
     let (rig, master, client) = freeze("SET a 1")
     let successor = FakeMaster(port: 6379, runID: "run-b")
     rig.masters[6379] = successor
@@ -338,7 +338,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(client.replies() == ["+OK"])
   }
 
-  @Test func lateRepliesReachNobody() throws {
+  @Test func discardsLateRepliesFromStaleConnection() throws {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 1_000 }
     let client = rig.connect()
@@ -377,7 +377,7 @@ private func words(_ replies: [String]) -> [String] {
     #expect(rig.usedLinkIDs.count > 10)
   }
 
-  @Test func replyThatNobodyAskedForEndsTheLink() throws {
+  @Test func unsolicitedReplyClosesLink() throws {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()

@@ -15,14 +15,14 @@ import Testing
   }
 
   /// Where nothing happens time is looked at every two seconds only.
-  @Test func whatHappenedLongBeforeIsNoPartOfIt() {
+  @Test func failoverExcludesMuchEarlierWaits() {
     var meter = meter({ $0.waited(milliseconds: 49, for: .master) }, at: 1_000)
     meter.noteCalm(isQuiet: true, nowMilliseconds: 2_100)
     #expect(meter.beginFailover(nowMilliseconds: 2_100)?.waited == 1, "told with the former one")
     #expect(meter.failover.total == 0)
   }
 
-  @Test func itsFirstSignsAreCountedForIt() {
+  @Test func failoverIncludesRetriesJustBeforeIt() {
     var meter = meter({ $0.resent(3) }, at: 1_000)
     meter.noteCalm(isQuiet: true, nowMilliseconds: 1_500)
     #expect(meter.beginFailover(nowMilliseconds: 1_500) == nil)
@@ -30,7 +30,7 @@ import Testing
   }
 
   /// Requests of the first must not be told as those of the second.
-  @Test func oneThatFollowsAtOnceTakesNothingFromTheLast() {
+  @Test func immediateSecondFailoverStartsWithEmptyStatistics() {
     var meter = meter({ _ = $0.beginFailover(nowMilliseconds: 1_000) }, at: 1_000)
     meter.noteCalm(isQuiet: false, nowMilliseconds: 1_400)
     meter.nowMicroseconds = 1_500_000
@@ -41,7 +41,7 @@ import Testing
     #expect(meter.failover.total == 0)
   }
 
-  @Test func twoInAShortTimeKeepTheirOwn() {
+  @Test func consecutiveFailoversKeepSeparateStatistics() {
     var meter = meter({ $0.uncertain() }, at: 1_000)
     meter.noteCalm(isQuiet: true, nowMilliseconds: 1_200)
     _ = meter.beginFailover(nowMilliseconds: 1_200)
@@ -56,7 +56,7 @@ import Testing
     #expect(meter.failover.total == 0)
   }
 
-  @Test func whatIsTakenAgainCountsOnceAndTheCountNeverFalls() {
+  @Test func retriedCommandCountsOnceAndCounterNeverDecreases() {
     var meter = Meter(commandCount: 0)
     for _ in 1...3 { meter.sent() }
     for _ in 1...2 { meter.withdrew(nil) }

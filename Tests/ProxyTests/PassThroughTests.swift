@@ -8,7 +8,7 @@ import Testing
 
 @Suite struct PassThrough {
   /// The answer that one client waits for is out of date once another has changed the settings.
-  @Test func whoAsksForSettingsGetsAnAnswer() {
+  @Test func concurrentConfigGetsAreAllAnswered() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let (asker, other) = (rig.connect(), rig.connect())
@@ -129,7 +129,7 @@ import Testing
   }
 
   @Test(arguments: ["QUIT", "*1\r\n!"])
-  func whatWasAskedBeforeTheEndIsAnswered(_ end: String) {
+  func answersCommandsBeforeQuitOrProtocolError(_ end: String) {
     let rig = Rig.serving()
     let client = rig.connect()
     let other = rig.connect()
@@ -159,7 +159,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func badRequestsAreToldWhatIsWrong() {
+  @Test func invalidRequestsGetSpecificErrors() {
     let rig = Rig.serving()
     let client = rig.connect()
     let cases = [
@@ -192,7 +192,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func settingOpensARefusedCommand() {
+  @Test func settingAllowsRefusedCommand() {
     let rig = Rig.serving { $0.opened = ["FLUSHALL"] }
     let client = rig.connect()
     #expect(rig.send(client, "FLUSHALL") == ["-ERR unknown command 'FLUSHALL'"])

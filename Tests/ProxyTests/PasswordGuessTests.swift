@@ -16,7 +16,7 @@ import Testing
     }
   }
 
-  @Test func eachWrongOneIsAnsweredLaterAndTheLastIsTheEnd() {
+  @Test func wrongPasswordsGetGrowingDelaysThenDisconnect() {
     let rig = rig()
     let client = rig.connect(nil, .tcp)
     rig.push(client, Rig.bytes((0..<100).map { "AUTH guess\($0)" }))
@@ -40,7 +40,7 @@ import Testing
   @Test(arguments: [
     "AUTH old", "AUTH default old", "HELLO 3 AUTH default old", "AUTH other s3cret",
   ])
-  func theRightOneIsAnsweredAtOnce(_ line: String) {
+  func correctPasswordIsNotDelayed(_ line: String) {
     let rig = rig()
     let client = rig.connect(nil, .tcp)
     #expect(rig.send(client, line, "AUTH s3cret", "SET a 1", "GET a").isEmpty)
@@ -50,7 +50,7 @@ import Testing
   }
 
   /// `printf 'AUTH wrong\r\n' | nc -N` has sent all it will, and still reads.
-  @Test func whoSendsNothingElseIsAnsweredToo() {
+  @Test func halfClosedClientReceivesDelayedRejection() {
     let rig = rig()
     let client = rig.connect(nil, .tcp)
     rig.push(client, "AUTH wrong")
@@ -80,7 +80,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aRightOneIsLookedAtHoweverManyCameBeforeIt() {
+  @Test func correctPasswordIsNotStarvedByGuesses() {
     let rig = rig()
     let guessing = (0..<250).map { number in
       let client = rig.connect(nil, .tcp)
@@ -110,7 +110,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func shardsShareTheLimit() {
+  @Test func workersShareRateLimit() {
     var limit = GuessLimit()
     let rigs = [rig(), rig()]
     for rig in rigs { rig.worker.host.withGuessLimit = { $0(&limit) } }
@@ -126,7 +126,7 @@ import Testing
   }
 
   /// An app that was not told of a new password keeps nobody out.
-  @Test func theSameWrongOneAgainTellsNobodyAnything() {
+  @Test func repeatedWrongPasswordDoesNotExhaustRateLimit() {
     let rig = rig()
     for _ in 0..<500 {
       let client = rig.connect(nil, .tcp)
@@ -145,7 +145,7 @@ import Testing
     #expect(rig.send(client, "AUTH next") == [Self.wrong, "+OK"])
   }
 
-  @Test func usersOfTheSocketCountApart() {
+  @Test func rateLimitIsPerUnixUser() {
     let rig = Rig.serving {
       $0.guarded = [.socket, .tcp]
       $0.password = { _ in "s3cret" }
@@ -162,7 +162,7 @@ import Testing
     #expect(hostile.filter { !$0.replies().isEmpty }.count == GuessLimit.perSecondMax)
   }
 
-  @Test func whoLeavesMeanwhileLeavesNothing() {
+  @Test func disconnectDuringDelayLeavesNoState() {
     let rig = rig()
     let client = rig.connect(nil, .tcp)
     rig.send(client, "AUTH guess", "AUTH s3cret")
@@ -174,7 +174,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func theLimitIsASecondsOwn() {
+  @Test func rateLimitResetsEverySecond() {
     var limit = GuessLimit()
     for number in 0..<GuessLimit.perSecondMax {
       #expect(limit.verdict(.tcp, number, now: 1_500) == .look)

@@ -71,7 +71,7 @@ extension InFlightQueue {
   }
 
   /// A Redis that answers what it was not asked yet.
-  @Test func whatWasNotSentIsNotAnswered() {
+  @Test func replyIsNeverMatchedToUnsentCommand() {
     var queue = InFlightQueue()
     let long = String(repeating: "x", count: 100_000)
     queue.add(long, alice, 0)
@@ -92,7 +92,7 @@ extension InFlightQueue {
     #expect(queue.takeReply()?.position == 2 && queue.isEmpty)
   }
 
-  @Test func answeredBytesAreGivenBackWhileMoreAreAdded() {
+  @Test func bufferStaysBoundedUnderContinuousTraffic() {
     var queue = InFlightQueue()
     let command = String(repeating: "x", count: 1_000)
     queue.add(command, alice, 0)
@@ -183,7 +183,7 @@ extension InFlightQueue {
     #expect(seen.count == 120)
   }
 
-  @Test func countsWhatItHolds() {
+  @Test func countsHeldBytesAndOutstandingReplies() {
     var order = ReplyOrder()
     var output: [UInt8] = []
     for _ in 0..<3 { _ = order.issue() }
@@ -202,7 +202,7 @@ extension InFlightQueue {
 @Suite struct SmallTables {
   private final class Thing {}
 
-  @Test func slotIsReusedUnderAnotherName() {
+  @Test func reusedIndexGetsNewID() {
     var table = SlotTable<Thing>()
     var first: SlotID<Thing>?
     let one = table.insert {

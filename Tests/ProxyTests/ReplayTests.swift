@@ -18,7 +18,7 @@ private let bob = ClientID(slot: 1, serial: 1)
   }
 
   @Test(arguments: ReplayClass.allCases, [true, false])
-  func aloneByItsClass(_ replay: ReplayClass, _ wasSent: Bool) {
+  func singleCommandVerdictFollowsRetryClass(_ replay: ReplayClass, _ wasSent: Bool) {
     for policy in [ProxyConfiguration.ReplayPolicy.standard, .strict] {
       let verdict = Replay.verdicts(
         [command(replay, write: replay != .read, sent: wasSent)], policy: policy)
@@ -89,7 +89,7 @@ private let bob = ClientID(slot: 1, serial: 1)
   }
 
   /// SUNIONSTORE d a, DEL a: the second run would find no `a`.
-  @Test func writeFromAKeyThatIsWrittenBehindIt() {
+  @Test func writeIsUncertainIfItsSourceKeyIsWrittenLater() {
     let store = command(.settling, write: true, keys: [1, 2], sources: [2])
     let change = command(.settling, write: true, keys: [2])
     var expire = command(.settling, write: true, keys: [1])
@@ -118,7 +118,7 @@ private let bob = ClientID(slot: 1, serial: 1)
     #expect(Replay.verdicts(commands, policy: .standard).first == expected)
   }
 
-  @Test func uncertaintyGoesOnFromWriteToWrite() {
+  @Test func uncertaintyPropagatesThroughOverlappingWrites() {
     // SET a, DEL a b, INCR b: had all been executed, SET and DEL again would leave what no outcome
     // explains.
     let commands = [
@@ -134,7 +134,7 @@ private let bob = ClientID(slot: 1, serial: 1)
     #expect(Replay.verdicts(strict, policy: .strict) == [.uncertain, .uncertain])
   }
 
-  @Test func writesOfOtherQueuesBehindCount() {
+  @Test func laterWritesInOtherQueuesPreventRetry() {
     var behind: [ClientID: WritesBehind] = [:]
     let once = command(.once, write: true, keys: [1])
     #expect(Replay.verdicts([once], policy: .standard, behind: &behind) == [.uncertain])

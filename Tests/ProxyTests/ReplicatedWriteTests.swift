@@ -20,7 +20,7 @@ import Testing
     Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }
   }
 
-  @Test func areAcknowledgedOnceReplicasHaveThem() {
+  @Test func writesAreAcknowledgedAfterReplication() {
     let master = FakeMaster()
     let rig = rig(master)
     let client = rig.connect()
@@ -31,7 +31,7 @@ import Testing
   }
 
   /// What a client reads first, it takes for older.
-  @Test func messagesStayBehindTheReplyThatRedisGaveBefore() {
+  @Test func messageDoesNotOvertakeHeldReply() {
     let master = Self.lonelyMaster()
     let rig = rig(master)
     let client = rig.connect()
@@ -45,7 +45,7 @@ import Testing
     #expect(client.replies().map { String($0.prefix(13)) } == ["-UNREPLICATED", ">[message x m"])
   }
 
-  @Test func areSaidToBeUnreplicatedInTime() {
+  @Test func returnsUnreplicatedAtTimeout() {
     let master = FakeMaster()
     master.replicaCount = 1
     let rig = rig(master)
@@ -65,7 +65,7 @@ import Testing
   }
 
   /// An idle worker's empty polls are no errors, and a lock that is not free is not "executed".
-  @Test func whatWroteNothingIsAnsweredAtOnce() {
+  @Test func noOpWriteIsAnsweredImmediately() {
     let master = Self.lonelyMaster()
     let rig = rig(master)
     let client = rig.connect()
@@ -83,7 +83,7 @@ import Testing
     ("SET a 1 NX", true), ("BLPOP q 0", true), ("EXEC", true), ("SET a 1 GET", false),
     ("GETSET a 1", false), ("EVAL x 0", false), ("NOBODY-KNOWS-IT a", false),
   ])
-  func anOldValueThatWasNullIsNoRefusal(command: String, isNothing: Bool) {
+  func nullOldValueDoesNotImplyNoOp(command: String, isNothing: Bool) {
     #expect(CommandReader().writesNothingWhereNull(Rig.bytes([command])) == isNothing)
   }
 
@@ -104,7 +104,7 @@ import Testing
   }
 
   /// After a planned failover replicas follow some seconds later: a pause, no error.
-  @Test func replicasHaveTheirTimeOnceTheyFollow() {
+  @Test func replicationTimeoutStartsOnceReplicasReconnect() {
     let master = FakeMaster()
     let rig = rig(master)
     let client = rig.connect()
@@ -148,7 +148,7 @@ import Testing
   @Test(arguments: [
     ("SET a 1", 900, 1_100, "-UNREPLICATED"), ("WAIT 1 200", 100, 300, ":0"),
   ])
-  func theWaitForThemIsBounded(
+  func waitForReconnectingReplicasIsBounded(
     _ command: String, _ waiting: Int64, _ over: Int64, _ reply: String
   ) {
     let master = FakeMaster()
@@ -168,7 +168,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func forbiddenPublishNeverSaysYes() {
+  @Test func forbiddenPublishNeverConfirmsWrite() {
     let master = FakeMaster()
     master.fault = { line, _ in line.hasPrefix("PUBLISH") ? .error("NOPERM channel") : nil }
     let rig = rig(master)
@@ -178,7 +178,7 @@ import Testing
     #expect(client.replies().map { String($0.prefix(13)) } == ["-UNREPLICATED"])
   }
 
-  @Test func connectionsChooseForThemselves() {
+  @Test func durabilityIsPerConnection() {
     let master = FakeMaster()
     let rig = rig(master)
     let client = rig.connect()
@@ -197,7 +197,7 @@ import Testing
   }
 
   @Test(arguments: [("SET a 1", "+OK"), ("INCR a", "-UNCERTAIN")])
-  func lostBeforeTheAnswer(_ command: String, _ reply: String) {
+  func unconfirmedWriteIsRetriedOrUncertainAfterFailover(_ command: String, _ reply: String) {
     let master = FakeMaster()
     let rig = rig(master)
     let client = rig.connect()
@@ -213,7 +213,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aRedisThatDoesNotWaitIsNotAskedWithoutEnd() {
+  @Test func waitThatReturnsEarlyCausesNoBusyLoop() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -229,7 +229,7 @@ import Testing
   @Test(arguments: [
     "WAIT 9 31536000000000", "HOLDFAST.DURABILITY REPLICATED REPLICAS 9 TIMEOUT 600000",
   ])
-  func whatIsHeldGoesWithItsClient(_ command: String) {
+  func disconnectDropsHeldReplies(_ command: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -244,7 +244,7 @@ import Testing
     #expect(master.log.count == count, "nothing is asked for the sake of who is gone")
   }
 
-  @Test func waitOfAnAppIsAnswered() {
+  @Test func clientWaitReturnsReplicaCount() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -261,7 +261,7 @@ import Testing
   }
 
   @Test(arguments: [["MULTI", "SET a 2", "EXEC"], ["WATCH a", "SET a 2"]])
-  func waitCountsWhatWasWrittenOnAConnectionOfOnesOwn(_ commands: [String]) {
+  func waitCoversWritesOnDedicatedConnection(_ commands: [String]) {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.send(client, "SET a 1")

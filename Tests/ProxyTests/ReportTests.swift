@@ -38,7 +38,7 @@ import Testing
     #expect(reports.all[0].summary.contains("may not have been replicated") != isReplicated)
   }
 
-  @Test func waitsAreAddedUpOverShards() {
+  @Test func waitsAreSummedAcrossWorkers() {
     var reports = FailoverReports()
     var figures = FailoverFigures()
     for wait in 1...100 { figures.addWait(Int64(wait)) }
@@ -64,7 +64,7 @@ import Testing
     (.unfenced, 0, "learned of the failover late"), (.unknown, 0, "data loss is unknown"),
     (.restarted, 0, "had not saved to disk are lost"),
   ])
-  func whatIsLostIsToldAsFarAsItIsKnown(
+  func summaryDescribesKnownDataLoss(
     _ history: FailoverTimeline.History, _ writes: Int, _ words: String
   ) {
     var timeline = timeline(1)
@@ -81,7 +81,7 @@ import Testing
     #expect(reports.lossyCount == (history == .continued ? 0 : 1))
   }
 
-  @Test func noSumOfShardsEndsTheDaemon() {
+  @Test func trafficCountersDoNotOverflow() {
     var traffic = Traffic(commandCount: 1)
     // It came as another command than it is taken again.
     traffic.untake(nil)
@@ -94,7 +94,7 @@ import Testing
     #expect(traffic.sessionsDestroyed == .max)
   }
 
-  @Test func onlyTheLastAreKept() {
+  @Test func keepsOnlyLatestReports() {
     var reports = FailoverReports()
     for number in 1...40 { reports.record(timeline(UInt64(number))) }
     #expect(reports.record(FailoverFigures(), worker: 0, failover: 1, nowMilliseconds: 0) == nil)
@@ -121,7 +121,7 @@ import Testing
     #expect(reports.record(FailoverFigures(), worker: 0, failover: 42, nowMilliseconds: 0) == false)
   }
 
-  @Test func oneThatWasGivenUpIsNoChangeOfTheMaster() {
+  @Test func abortedFailoverIsNotCounted() {
     var reports = FailoverReports()
     var aborted = timeline(1)
     (aborted.cutOverMilliseconds, aborted.outcome) = (nil, .aborted)
@@ -143,7 +143,7 @@ import Testing
   }
 
   /// What comes a minute after a failover was booked on it.
-  @Test func whatComesLaterIsNotItsDoing() {
+  @Test func ignoresErrorsLongAfterFailover() {
     var reports = FailoverReports()
     var over = timeline(1)
     over.endedMilliseconds = 2_000
@@ -157,7 +157,7 @@ import Testing
     #expect(reports.all[0].figures.noMaster == 1)
   }
 
-  @Test func earlierLivesAreRememberedAndCountedOn() throws {
+  @Test func restoresSavedReportsAndContinuesNumbering() throws {
     var former = FailoverReports()
     for number: UInt64 in 1...3 {
       var over = timeline(number)
@@ -180,7 +180,7 @@ import Testing
     #expect(reports.values().count == 32)
   }
 
-  @Test func anOutageIsToldInItsOwnWords() {
+  @Test func outageHasItsOwnSummary() {
     var outage = timeline(4)
     outage.kind = .outage
     outage.evidence = "10.0.0.1:6379: connection refused"
@@ -195,7 +195,7 @@ import Testing
     #expect(reports.outageCount == 1 && reports.failoverCount == 0)
   }
 
-  @Test func aRestartIsNoFailoverToItself() {
+  @Test func restartIsNotSummarizedAsFailover() {
     var restart = timeline(4)
     (restart.kind, restart.newAddress) = (.restart, restart.oldAddress)
     var figures = FailoverFigures()
@@ -208,7 +208,7 @@ import Testing
     )
   }
 
-  @Test func oneThatWasGivenUpSaysWhy() {
+  @Test func abortedFailoverSummaryIncludesReason() {
     var aborted = timeline(5)
     (aborted.outcome, aborted.newAddress) = (.aborted, nil)
     aborted.evidence = "sentinel a:1 gave it up: no-good-slave"
@@ -240,7 +240,7 @@ import Testing
   }
 
   /// The first client of another database waits for its link, as at any time.
-  @Test func aWaitThatBeginsAfterTheEndIsNotOfTheFailover() {
+  @Test func excludesWaitThatBeginsAfterFailover() {
     let rig = Rig.serving()
     rig.failoverNumber = 1
     rig.fence()
@@ -253,7 +253,7 @@ import Testing
   }
 
   /// The master pauses, and then answers on the same connection.
-  @Test func whoWasUnderWayInAPauseHasWaited() {
+  @Test func requestInFlightDuringPauseCountsAsWaiting() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()

@@ -9,7 +9,7 @@ import Testing
 /// What operators are told of requests that get no answer, or a refusal.
 @Suite struct RequestStatusTests {
   /// A command that was sent and is to be sent again waits as much as one that never left.
-  @Test func whoWaitsIsCountedFromWhenItsRequestWasSent() throws {
+  @Test func waitIsMeasuredFromFirstSend() throws {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
       $0.waitMilliseconds = 3_000
@@ -34,7 +34,7 @@ import Testing
     #expect(rig.worker.statistics.firstDeadlineMilliseconds == nil)
   }
 
-  @Test func ofAScriptsOwnErrorOnlyTheKnownWordsAreTold() {
+  @Test func logsOnlyKnownPrefixOfScriptError() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -44,7 +44,7 @@ import Testing
     #expect(rig.workerNotes == [.masterRefuses("OOM command not allowed")])
   }
 
-  @Test func thatRedisRefusesNothingAnyMoreIsToldAfterAMinute() {
+  @Test func logsRecoveryAfterMinuteWithoutRejections() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -63,7 +63,7 @@ import Testing
     ("MISCONF Redis is configured to save RDB snapshots", true),
     ("BUSY Redis is busy running a script.", true), ("WRONGTYPE Operation against a key", false),
   ])
-  func whatRedisRefusesForAReasonOfItsOwnIsTold(error: String, isTold: Bool) {
+  func reportsRejectionsCausedByServerState(error: String, isTold: Bool) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 500 }
     let client = rig.connect()

@@ -14,7 +14,7 @@ struct ReservedChannelTests {
     "EVAL \(body) 0 x", "EVAL redis.call('PUBLISH',ARGV[1],'x') 0 __sentinel__:hello",
     "EVALSHA abc 0 __sentinel__:hello", "SCRIPT LOAD \(body)", "FUNCTION LOAD REPLACE \(body)",
     "PUBLISH __sentinel__:hello x",
-  ]) func isRefusedEverywhere(command: String) {
+  ]) func sentinelChannelIsDeniedInEveryConnectionMode(command: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.opened = ["FUNCTION|RESTORE"] }
     let client = rig.connect()
@@ -30,7 +30,7 @@ struct ReservedChannelTests {
   }
 
   /// What was refused must not come in by its digest, as scripts that ran do.
-  @Test func isNotRemembered() {
+  @Test func deniedScriptIsNotCached() {
     let master = FakeMaster()
     master.digest = { Script("test", $0).digest }
     let rig = Rig.serving(master)

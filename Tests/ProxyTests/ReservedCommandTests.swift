@@ -15,7 +15,7 @@ struct ReservedCommandTests {
     // A name may have run into its argument.
     ("SESSION.GET\(secret)", nil), ("SESSION.GET:x", nil),
     ("SESSION.\(String(repeating: "A", count: 100))", nil),
-  ]) func unknownOnes(name: String, shown: String?) throws {
+  ]) func unknownReservedCommandsNeverReachRedis(name: String, shown: String?) throws {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -39,7 +39,7 @@ struct ReservedCommandTests {
   }
 
   /// Nothing is lost to a command that Redis does not understand either.
-  @Test func aResetWithTooManyWordsEndsNoTransaction() {
+  @Test func resetWithArgumentsDoesNotEndTransaction() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -50,7 +50,7 @@ struct ReservedCommandTests {
   }
 
   /// Their own names are not Redis' to know either.
-  @Test func knownOnesOfASubscriber() {
+  @Test func subscribersReservedCommandsNeverReachRedis() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -64,7 +64,7 @@ struct ReservedCommandTests {
     rig.expectNothingHeld()
   }
 
-  @Test func whoHasGivenNoPasswordIsToldNothing() {
+  @Test func unauthenticatedClientGetsOnlyNoAuth() {
     let rig = Rig.serving(FakeMaster()) {
       $0.guarded = [.tcp]
       $0.password = { _ in "pw" }

@@ -51,7 +51,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func keepsOrderAmongPlainAndNativeCommands() {
+  @Test func keepsOrderAmongRedisAndSessionCommands() {
     let master = Self.master()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -63,7 +63,7 @@ import Testing
 
   /// Its first call may find that a second one is needed.
   @Test(arguments: ["SESSION.SET \(id) x", "SESSION.TOUCH \(id)", "SESSION.DESTROY \(id)"])
-  func nothingOvertakesTheSecondCallOfANativeCommand(_ command: String) {
+  func nothingOvertakesSecondCallOfSessionCommand(_ command: String) {
     let master = Self.master()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -104,7 +104,7 @@ import Testing
   }
 
   /// Both go to the same database, by different connections.
-  @Test func commandsOnALeasedConnectionKeepTheirOrderToo() {
+  @Test func keepsOrderWithCommandsOnDedicatedConnection() {
     let master = Self.master()
     let rig = Rig.serving(master) { $0.database = 1 }
     let client = rig.connect()
@@ -122,7 +122,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func isSentAgainToTheNextMaster() {
+  @Test func isRetriedOnNewMaster() {
     let old = Self.master()
     let rig = Rig.serving(old)
     let client = rig.connect()
@@ -152,7 +152,7 @@ import Testing
   }
 
   /// It may take minutes.
-  @Test func aWalkWaitsAsLongInEachFailover() {
+  @Test func scanGetsNewDeadlineInEachFailover() {
     let rig = Rig { $0.waitMilliseconds = 500 }
     let client = rig.connect()
     rig.push(client, "SESSION.LOGOUTALL *")
@@ -184,7 +184,7 @@ import Testing
   }
 
   /// What compressing takes is nobody else's time, and the order of a client's commands stays.
-  @Test func largeDataAreCompressedElsewhere() {
+  @Test func largeDataIsCompressedInBackground() {
     let master = Self.master([.integer(2)])
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -207,7 +207,7 @@ import Testing
   }
 
   /// Data belong to one command: the next one has its own, whatever became of the first.
-  @Test func compressedDataAreOneCommandsOwn() throws {
+  @Test func compressionResultAppliesOnlyToItsCommand() throws {
     let master = Self.master([.integer(2)])
     var written: [String] = []
     master.scriptAnswer = {
@@ -240,7 +240,7 @@ import Testing
   }
 
   /// The commands before it are taken again, and it after them.
-  @Test func dataAreCompressedAgainWhereTheClientsConnectionIsLost() {
+  @Test func compressionRestartsAfterDedicatedConnectionLoss() {
     let master = Self.master([.integer(2)])
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -261,7 +261,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func withoutAMasterNothingIsCompressedForNothing() {
+  @Test func compressedWritesShareOneDeadlineWithoutMaster() {
     let rig = Rig { $0.waitMilliseconds = 500 }
     let client = rig.connect()
     rig.isCompressionHeld = true
@@ -274,7 +274,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func whoLeavesNeedsNoData() {
+  @Test func disconnectDuringCompressionLeavesNoState() {
     let rig = Rig.serving(Self.master())
     let client = rig.connect()
     rig.isCompressionHeld = true
@@ -308,7 +308,7 @@ import Testing
   }
 
   @Test(arguments: [(2, "confirmed"), (0, "pending")])
-  func asksAReplica(_ replicas: Int, _ state: String) {
+  func destroyIsPendingUnlessReplicated(_ replicas: Int, _ state: String) {
     let master = Self.master([.integer(1)], replicas: replicas)
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -322,7 +322,7 @@ import Testing
   }
 
   /// As the old master's last seconds were lost, the new one has not heard of the end.
-  @Test func aPendingEndIsToldToTheNextMasterAtOnce() {
+  @Test func pendingRevocationIsSentToNewMasterImmediately() {
     let master = Self.master([.integer(1)], replicas: 0)
     let rig = Rig.serving(master)
     rig.push(rig.connect(), "SESSION.LOGOUTALL *")
@@ -369,7 +369,7 @@ import Testing
     ("SESSION.CREATE a USER u", "OK", "[", true),
     ("SESSION.DESTROY \(id)", "OK", "[:1 pending]", true),
   ])
-  func withoutReplicasTheTruthIsTold(
+  func replyReflectsMissingReplicas(
     _ command: String, _ word: String, _ expected: String, waits: Bool
   ) {
     let master = Self.master(replicas: 0)
@@ -389,7 +389,7 @@ import Testing
     #expect(replies.count == 1 && replies[0].hasPrefix(expected), "\(replies)")
   }
 
-  @Test func aPendingEndIsTriedUntilAReplicaHasIt() {
+  @Test func pendingRevocationIsRetriedUntilReplicated() {
     let master = Self.master([.integer(1)], replicas: 0)
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -409,7 +409,7 @@ import Testing
   }
 
   /// A replica that is away must not cost Redis a command for each of them, again and again.
-  @Test func manyPendingEndsAreOneQuestion() throws {
+  @Test func pendingRevocationsShareOneReplicationCheck() throws {
     let master = Self.master([.integer(1)], replicas: 0)
     let rig = Rig.serving(master) { $0.pendingRevocationsMax = 60 }
     let client = rig.connect()
@@ -441,7 +441,7 @@ import Testing
     #expect(rig.denied.isEmpty && !rig.worker.hasOwnWork)
   }
 
-  @Test func anotherShardsDenialHolds() throws {
+  @Test func enforcesAnotherWorkersRevocation() throws {
     let rig = Rig.serving(Self.master())
     let client = rig.connect()
     let stored = try #require(rig.storedMember(of: Self.id))
@@ -475,7 +475,7 @@ import Testing
     #expect(replies.count == 3 && replies[1].hasPrefix("-") && replies[2].hasPrefix("-EXECABORT"))
   }
 
-  @Test func aSilentClientHearsNothing() {
+  @Test func replyOffSuppressesSessionReplies() {
     let rig = Rig.serving(Self.master())
     let client = rig.connect()
     let replies = rig.send(
@@ -484,7 +484,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func aClientThatLeavesLeavesNothing() {
+  @Test func disconnectMidCommandLeavesNoState() {
     let master = Self.master()
     let rig = Rig.serving(master)
     let client = rig.connect()

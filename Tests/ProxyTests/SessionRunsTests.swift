@@ -4,9 +4,9 @@ import Testing
 
 @testable import Proxy
 
-@Suite("Native commands of a client, by position")
+@Suite("A client's running session commands, by position")
 struct SessionRunsTests {
-  @Test("Each is found until it is removed, in whatever order; the others keep theirs")
+  @Test("Removing runs in any order keeps the others at their positions")
   func anyOrder() {
     var random = SeededGenerator(seed: 4)
     for count in 1...12 {

@@ -11,7 +11,7 @@ extension SessionCommandTests {
   @Test(arguments: [
     "SESSION.DESTROY \(id)", "SESSION.SET \(id) \(String(repeating: "x", count: 900))",
   ])
-  func aCommandIsFinishedWhereItsClientLeaves(_ command: String) {
+  func commandCompletesAfterClientDisconnects(_ command: String) {
     let master = Self.master()
     let rig = Rig.serving(master)
     rig.send(rig.connect(), "SESSION.STATS LOGINS 2026-01-01 2026-01-01")
@@ -89,7 +89,7 @@ extension SessionCommandTests {
     #expect(databases == [2])
   }
 
-  @Test func dataThatWaitForTheirCallAreCounted() {
+  @Test func pendingSessionDataCountsTowardInFlightLimit() {
     let master = Self.master()
     let rig = Rig.serving(master) { $0.inFlightBytesMax = 20_000 }
     rig.send(rig.connect(), "SESSION.STATS LOGINS 2026-01-01 2026-01-01")

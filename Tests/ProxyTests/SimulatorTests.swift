@@ -9,7 +9,7 @@ import Testing
     "OVERLOADED", "failover followed", "link closed", "link unreachable", "link silent",
   ]
 
-  @Test func everyCommandHasItsOneTrueReply() async {
+  @Test func everyCommandGetsOneCorrectReply() async {
     await simulate(TestRun.seeds(1...200, exploring: 19_800), isCluster: false).expectReached(
       Self.outcomes + ["NOMASTER", "link demoted", "MULTI rejected", "WATCH rejected"],
       by: "the data path simulator")

@@ -18,7 +18,7 @@ import Testing
   }
 
   @Test(arguments: [2, 3])
-  func goOnWithTheNextMaster(_ version: Int) {
+  func resubscribesOnNewMaster(_ version: Int) {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     let rig = Rig.serving(old)
     let client = subscribed(rig, version)
@@ -39,7 +39,7 @@ import Testing
   }
 
   @Test(arguments: [2, 3])
-  func goOnWithTheSameMaster(_ version: Int) {
+  func resubscribesAfterReconnectToSameMaster(_ version: Int) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, version)
@@ -54,7 +54,7 @@ import Testing
     #expect(rig.upstream.pool.spares.count == 1)
   }
 
-  @Test func areToldOfTheGapWhereTheyAskForIt() {
+  @Test func notifiesOnlyGapChannelSubscribers() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     let rig = Rig.serving(old)
     let curious = subscribed(rig, 3, "SUBSCRIBE __holdfast__:gap x")
@@ -70,7 +70,7 @@ import Testing
 
   /// What it sends meanwhile waits with it, and what was under way is answered as any command would
   /// be.
-  @Test func keepTheirCommands() {
+  @Test func commandsAreAnsweredAcrossResubscription() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     let rig = Rig.serving(old)
     let client = subscribed(rig, 3)
@@ -90,7 +90,7 @@ import Testing
 
   /// Redis subscribes while it loads its data, but answers no `PING`.
   @Test(arguments: [2, 3])
-  func goOnWhileRedisLoadsItsData(_ version: Int) {
+  func resubscribesWhileRedisIsLoading(_ version: Int) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, version)
@@ -109,7 +109,7 @@ import Testing
   }
 
   @Test(arguments: [2, 3])
-  func areToldOnceThatRedisIsBusy(_ version: Int) {
+  func busyErrorIsDeliveredOnce(_ version: Int) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, version)
@@ -124,7 +124,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func haveAllDoneAgainThatMayBe() {
+  @Test func retriesIdempotentCommandsOfSubscriber() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     let rig = Rig.serving(old)
     let client = subscribed(rig, 3)
@@ -138,7 +138,7 @@ import Testing
   }
 
   /// Redis would work for it for ever.
-  @Test func haveNothingDoneAgainThatBreaksEachConnection() {
+  @Test func stopsRetryingCommandThatBreaksEveryConnection() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, 3)
@@ -159,7 +159,7 @@ import Testing
   }
 
   /// `CLIENT REPLY SKIP` is about the command behind it, whatever is done again before that.
-  @Test func skipTheReplyThatTheyMeant() {
+  @Test func replySkipDoesNotApplyToRetriedCommand() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, 3)
@@ -172,7 +172,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func areClosedWhereNoMasterComes() {
+  @Test func closesSubscriberIfMasterWaitExpires() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
     let client = subscribed(rig, 2)
@@ -190,7 +190,7 @@ import Testing
   }
 
   /// Nobody can say which of its channels Redis has confirmed.
-  @Test func areClosedWhileASubscriptionIsUnderWay() {
+  @Test func closesSubscriberIfSubscribeWasInFlight() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, 2)
@@ -203,7 +203,7 @@ import Testing
   }
 
   /// What Redis no longer allows ends the connection: its owner should hear of it.
-  @Test func areClosedWhereTheyAreRefused() {
+  @Test func closesSubscriberIfResubscriptionIsRejected() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, 2)
@@ -216,7 +216,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func thoseThatLeaveMeanwhileAreForgotten() {
+  @Test func forgetsSubscriberThatDisconnectsWhileWaiting() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, 3)
@@ -229,7 +229,7 @@ import Testing
     #expect(rig.upstream.pool.spares.count == 1)
   }
 
-  @Test func moreThanThereAreConnectionsWaitForOne() {
+  @Test func resubscribesMoreClientsThanSpareConnections() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.leasesMax = 8 }
     let clients = (0..<8).map { _ in subscribed(rig, 2) }
@@ -246,7 +246,7 @@ import Testing
     "MISCONF Redis is configured to save", "LOADING Redis is loading", "BUSY Redis is busy",
     "READONLY You can't write against a read only replica.",
   ])
-  func stayWhereACommandIsRefused(_ refusal: String) {
+  func transientErrorKeepsSubscription(_ refusal: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = subscribed(rig, 3)
@@ -262,7 +262,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func withKeysUnderWay() {
+  @Test func resubscribesWithKeysCommandInFlight() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     let rig = Rig.serving(old)
     let client = subscribed(rig, 3)
@@ -278,7 +278,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func withoutSparesInReserve() {
+  @Test func resubscribesWithoutSpareConnections() {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
       $0.sparesMax = 0
@@ -296,7 +296,7 @@ import Testing
   }
 
   /// A message says nothing of a command that is not answered.
-  @Test func aSilentConnectionIsGivenUp() {
+  @Test func replacesUnresponsiveSubscriberConnection() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.commandTimeoutMilliseconds = 1_000 }
     let client = subscribed(rig, 3)
@@ -310,7 +310,7 @@ import Testing
     #expect(!client.isClosed)
   }
 
-  @Test func tooManyNamesAreNotRemembered() throws {
+  @Test func trackedSubscriptionsAreBounded() throws {
     var subscriptions = Proxy.Subscriptions()
     for number in 0...Proxy.Subscriptions.countMax {
       let bytes = Array(
@@ -326,14 +326,14 @@ import Testing
 
 /// `notify-keyspace-events`, which one setting opens.
 @Suite struct KeyspaceEventsTests {
-  @Test func refusedWithTheSettingsName() {
+  @Test func denialNamesRequiredSetting() {
     let rig = Rig.serving()
     let client = rig.connect()
     let reply = rig.send(client, "CONFIG SET notify-keyspace-events Egx")[0]
     #expect(reply.hasPrefix("-DENIED") && reply.contains("commands.keyspaceEvents"))
   }
 
-  @Test func eachNewMasterIsTold() {
+  @Test func appliesEventFlagsToNewMaster() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     let rig = Rig.serving(old) { $0.areKeyspaceEventsOpen = true }
     let client = rig.connect()
@@ -349,7 +349,7 @@ import Testing
   }
 
   /// The daemon was restarted since the app had set them.
-  @Test func whatTheMasterHasIsLearned() {
+  @Test func learnsEventFlagsFromCurrentMaster() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
     old.keyspaceEvents = "Kx"
     let rig = Rig.serving(old) { $0.areKeyspaceEventsOpen = true }

@@ -30,7 +30,7 @@ import Testing
     #expect(rig.upstream.pool.spares.count == 1)
   }
 
-  @Test func protocolThreeDoesBothAtOnce() {
+  @Test func resp3AllowsCommandsWhileSubscribed() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -50,7 +50,7 @@ import Testing
   }
 
   @Test(arguments: [2, 3])
-  func changedInOnePipeline(_ version: Int) {
+  func subscribesAndUnsubscribesInOnePipeline(_ version: Int) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -71,7 +71,7 @@ import Testing
   }
 
   @Test(arguments: [2, 3])
-  func behindAWatchInOnePipeline(_ version: Int) {
+  func subscribesAfterWatchInOnePipeline(_ version: Int) {
     let rig = Rig.serving()
     let client = rig.connect()
     if version == 3 { rig.send(client, "HELLO 3") }
@@ -87,7 +87,7 @@ import Testing
   }
 
   /// Many bytes under way hold a subscription up, but not for ever.
-  @Test func behindALargeCommand() {
+  @Test func subscribesAfterLargeCommand() {
     let rig = Rig.serving()
     let client = rig.connect()
     rig.send(client, "HELLO 3", "SUBSCRIBE x")
@@ -98,7 +98,7 @@ import Testing
       ])
   }
 
-  @Test func trackingClientIsToldBeforeItIsClosed() {
+  @Test func trackingClientGetsInvalidationBeforeClose() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -113,7 +113,7 @@ import Testing
   }
 
   @Test(arguments: ["RESET", ""])
-  func messagesOnTheWayOutHarmNobody(_ end: String) {
+  func lateMessageDoesNotAffectNextClient(_ end: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()

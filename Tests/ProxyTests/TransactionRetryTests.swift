@@ -44,7 +44,7 @@ import Testing
       commands: ["SET a 1", "INCR a"], isExecuted: true,
       replies: ["+OK", "+QUEUED", "+QUEUED", "-UNCERTAIN"]),
   ])
-  func whatRepeatsIsDoneAgain(_ example: Case) {
+  func retriesOnlyIdempotentTransactions(_ example: Case) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.replay = example.replay }
     let client = rig.connect()
@@ -66,7 +66,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func oneWhoseEndNeverLeftIsDoneAtTheNewMaster() {
+  @Test func transactionWithUnsentExecRunsOnNewMaster() {
     let store = FakeStore()
     let old = FakeMaster(store: store)
     let next = FakeMaster(port: 6380, runID: "run-b", store: store)
@@ -81,7 +81,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func notOneThatWasWatched() {
+  @Test func watchedTransactionIsNotRetried() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -101,7 +101,7 @@ import Testing
       "BUSY Redis is busy running a script.",
       "READONLY You can't write against a read only replica.",
     ], [true, false])
-  func oneThatIsNotQueuedNowIsQueuedLater(_ refusal: String, _ isWhole: Bool) {
+  func retriesTransientErrorWhileQueuing(_ refusal: String, _ isWhole: Bool) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -123,7 +123,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func oneThatIsNeverQueuedHearsWhy() {
+  @Test func returnsQueuingErrorAtDeadline() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
     let client = rig.connect()
@@ -139,7 +139,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func notForEver() {
+  @Test func transactionRetriesAreBounded() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -153,7 +153,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func inFrontOfMoreCommands() {
+  @Test func retryPrecedesLaterPipelinedCommands() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()

@@ -147,7 +147,7 @@ import Testing
 
   /// Before its first write it may have published something, or it has raised the error itself.
   @Test(arguments: ["redis.call('publish','c','m')", "return_error({err='noreplicas'})"])
-  func aScriptThatCannotBeRepeatedIsNot(_ script: String) {
+  func scriptWithPossibleSideEffectsIsNotRetried(_ script: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -158,7 +158,7 @@ import Testing
     #expect(master.store.executed.count { $0.hasPrefix("EVALSHA") } == 1)
   }
 
-  @Test func aScriptsOwnReadOnlyIsItsClients() {
+  @Test func readOnlyErrorRaisedByScriptPassesThrough() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -203,7 +203,7 @@ import Testing
   }
 
   /// On a connection of its own too, and what it watches stays watched.
-  @Test func aForgottenScriptIsLoadedForWhoWatches() {
+  @Test func reloadsMissingScriptWithoutLosingWatch() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -215,7 +215,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func anUnknownScriptIsNotLoadedInACircle() {
+  @Test func scriptReloadsAreBounded() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     let client = rig.connect()
@@ -232,7 +232,7 @@ import Testing
     "WRONGTYPE Operation against a key", "OOM command not allowed", "NOPERM no permissions",
     "ERR something", "READONLYISH",
   ])
-  func otherErrorsAreTheClients(_ error: String) {
+  func permanentErrorsPassThrough(_ error: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
     master.fault = { line, _ in line == "INCR a" ? .error(error) : nil }
@@ -304,7 +304,7 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func readBehindAForgottenScriptSeesIt() {
+  @Test func readAfterReloadedScriptSeesItsWrite() {
     let old = FakeMaster()
     let rig = Rig.serving(old)
     let client = rig.connect()

@@ -102,7 +102,7 @@ import Testing
     #expect(shard.rig.worker.statistics.longestWaitMilliseconds == 0)
   }
 
-  @Test func readsNeitherNeedNorRenewIt() {
+  @Test func readsNeitherNeedNorRenewLease() {
     let shard = Shard()
     let before = shard.roundCount
     #expect(shard.rig.send(shard.client, "EXISTS queue") == [":1"])
@@ -168,7 +168,7 @@ import Testing
     #expect(replies.count == 3 && replies.last?.contains("job") == true)
   }
 
-  @Test func allReplicasTogetherRenewItWithoutTheVoters() {
+  @Test func allReplicasTogetherRenewLeaseWithoutVoters() {
     let shard = Shard()
     shard.acknowledging = []
     #expect(shard.send("SET a 1", for: 600) == [])
@@ -229,14 +229,14 @@ import Testing
   }
 
   @Test(arguments: [[:], [1: 0]] as [[Int: Int]])
-  func aMasterThatCannotBeReplacedNeedsNone(replicas: [Int: Int]) {
+  func masterThatCannotBeReplacedNeedsNoLease(replicas: [Int: Int]) {
     let shard = Shard(priorities: replicas)
     #expect(shard.write(count: 30) == 30 && shard.roundCount == 0 && shard.requestCount == 0)
     shard.publish { $0.roster?.evidence = .minority }
     #expect(shard.write(count: 1) == 0)
   }
 
-  @Test func withoutTheSettingNothingIsAsked() {
+  @Test func disabledLeaseSendsNoRequests() {
     let shard = Shard { $0.hostLoss = nil }
     shard.acknowledging = []
     #expect(shard.write(count: 50) == 50 && shard.roundCount == 0 && shard.requestCount == 0)
@@ -303,7 +303,7 @@ import Testing
     shard.rig.expectNothingHeld()
   }
 
-  @Test func aWriteThatThePromotedReplicaHasNeedsNone() {
+  @Test func writeThatPromotedReplicaHasNeedsNoLease() {
     let shard = Shard()
     shard.acknowledging = []
     #expect(shard.send("APPEND log x", for: 20).isEmpty)
@@ -323,7 +323,7 @@ import Testing
   }
 
   @Test(arguments: [true, false])
-  func anUnreplicatedScriptResultNeedsIt(hasMajority: Bool) {
+  func unreplicatedScriptResultNeedsLease(hasMajority: Bool) {
     let shard = Shard { $0.durability = .replicated(.count(1), timeoutMilliseconds: 100) }
     (shard.acknowledging, shard.hasMajority) = ([], hasMajority)
     shard.redis.server.fault = { line, _ in

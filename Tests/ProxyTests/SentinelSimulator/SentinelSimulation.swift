@@ -332,7 +332,9 @@ final class SentinelSimulation {
   }
 
   /// Sentinel waits for 5 s, the requests for half of one.
-  @Test(arguments: TestRun.seeds(1...6)) func aDeadMasterIsReplacedAtOnce(seed: UInt64) {
+  @Test(arguments: TestRun.seeds(1...6)) func fastFailoverReplacesDeadMasterWithinOneSecond(
+    seed: UInt64
+  ) {
     let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, fastFailover: .refused) { _ in
     }
     while deployment.now < 13_000 { deployment.step() }
@@ -347,7 +349,7 @@ final class SentinelSimulation {
 
   /// A planned failover without the fence, and replicas that lag: acknowledged writes are lost, and
   /// that is seen.
-  @Test func theChecksSeeALoss() async {
+  @Test func checkerDetectsLostWrites() async {
     var hasLost = false
     for number: UInt64 in 1...20 where !hasLost {
       await Task.yield()
