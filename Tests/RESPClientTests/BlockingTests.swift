@@ -27,7 +27,7 @@ struct BlockingTests {
     #expect(try connection.read(atMost: 9, timeoutMilliseconds: 60_000) == Array("st".utf8))
   }
 
-  @Test func itSaysWhyNothingComes() throws {
+  @Test func distinguishesTimeoutFromClose() throws {
     let (connection, other) = try Self.pair()
     #expect {
       try connection.receive(timeoutMilliseconds: 1)

@@ -50,7 +50,7 @@ struct PipelineTests {
     }
   }
 
-  @Test func repliesAreGivenInOrderHoweverTheyCome() throws {
+  @Test func fragmentedRepliesAreDeliveredInOrder() throws {
     let rig = try Rig()
     let (first, second) = (rig.ask(), rig.ask(2))
     for byte in "+OK\r\n:1\r\n$3\r\na\r\n\r".unicodeScalars { try rig.receive(String(byte)) }
@@ -59,7 +59,7 @@ struct PipelineTests {
     #expect(second.values == [.integer(1), .bulk(Array("a\r\n".utf8))])
   }
 
-  @Test func whatIsPushedAnswersNobody() throws {
+  @Test func pushDoesNotCompleteRequest() throws {
     let rig = try Rig()
     let answer = rig.ask()
     try rig.receive(">1\r\n+a\r\n")
@@ -68,7 +68,7 @@ struct PipelineTests {
     #expect(answer.values == [.simple("b")] && rig.pushed.value.last == .simple("late"))
   }
 
-  @Test func withoutRoomForPushesItIsClosed() throws {
+  @Test func closesIfPushBufferIsFull() throws {
     let rig = try Rig(hasRoom: false)
     try rig.receive("+a\r\n")
     #expect(!rig.channel.isActive)
@@ -89,7 +89,7 @@ struct PipelineTests {
     }
   }
 
-  @Test func whoHearsOfALossSeesAClosedConnection() throws {
+  @Test func connectionIsClosedBeforeFailureCallbackRuns() throws {
     let rig = try Rig()
     var wasOpen: Bool?
     rig.client.submit([1], replies: 1, timeoutMilliseconds: 10)
@@ -98,7 +98,7 @@ struct PipelineTests {
     #expect(wasOpen == false)
   }
 
-  @Test func anAnswerInTimeStopsTheClock() throws {
+  @Test func replyCancelsTimeout() throws {
     let rig = try Rig()
     let answer = rig.ask(timeoutMilliseconds: 10)
     try rig.receive("+a\r\n")
@@ -106,7 +106,7 @@ struct PipelineTests {
     #expect(answer.values == [.simple("a")] && rig.channel.isActive)
   }
 
-  @Test func tooManyAreRefusedUnsent() throws {
+  @Test func rejectsRequestsAboveLimitWithoutSending() throws {
     let rig = try Rig(waitingMax: 1)
     let first = rig.ask()
     guard case .tooMany(1)? = rig.ask().failure else {
@@ -117,7 +117,7 @@ struct PipelineTests {
     #expect(first.values == [.simple("a")])
   }
 
-  @Test func nonsenseEndsTheConnection() throws {
+  @Test func malformedReplyClosesConnection() throws {
     let rig = try Rig()
     let answer = rig.ask()
     try rig.receive("HTTP/1.1 400\r\n")
@@ -130,7 +130,7 @@ struct PipelineTests {
 
   /// A server at its limits says so and closes.
   /// Another thread saw the connection open a moment ago.
-  @Test func whoAsksAsItClosesIsToldAtOnce() throws {
+  @Test func requestDuringCloseFailsImmediately() throws {
     let rig = try Rig()
     rig.channel.pipeline.fireChannelInactive()
     let promise = rig.channel.eventLoop.makePromise(of: [RESPValue].self)
@@ -147,7 +147,7 @@ struct PipelineTests {
     #expect(!wasSent)
   }
 
-  @Test func theLastWordOfAClosedConnectionIsKept() throws {
+  @Test func closeErrorIncludesLastReply() throws {
     let rig = try Rig()
     let answer = rig.ask(2)
     try rig.receive("-ERR max number of clients reached\r\n")
