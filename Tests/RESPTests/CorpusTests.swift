@@ -14,12 +14,12 @@ import Testing
     try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted()
   }
 
-  @Test func isThere() throws {
+  @Test func corpusHasAtLeast40Files() throws {
     #expect(try Self.names().count >= 40)
   }
 
   @Test(arguments: try names())
-  func splitsAgree(name: String) throws {
+  func everySplitGivesSameResult(name: String) throws {
     let stream = [UInt8](try Data(contentsOf: Self.folder.appendingPathComponent(name)))
     let requests = RequestScanner(limits: ScanLimits())
     let replies = ReplyScanner(limits: ScanLimits())

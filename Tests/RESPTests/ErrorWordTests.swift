@@ -16,7 +16,7 @@ import Testing
     #expect(try section.matches((head + rows).joined(separator: "\n")))
   }
 
-  @Test func areReadFromTexts() {
+  @Test func parsesErrorCodeFromMessage() {
     #expect(ErrorWord(of: "CONFLICT 7 is the current version") == .conflict)
     #expect(ErrorWord(of: "NOMASTER") == .noMaster)
     #expect(ErrorWord(of: "ERR NOMASTER") == nil && ErrorWord(of: "") == nil)

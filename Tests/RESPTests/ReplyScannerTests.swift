@@ -60,7 +60,7 @@ import Testing
     #expect(MemoryLayout<ReplyScanner>.size <= 160)
   }
 
-  @Test func tellsWhatItNeeds() throws {
+  @Test func reportsBytesNeeded() throws {
     var scanner = ReplyScanner(limits: ScanLimits())
     _ = try bytes("*2\r\n$1000\r\n").withUnsafeBytes { try scanner.next(in: $0, from: 0) }
     #expect(scanner.bytesNeeded == 4 + 7 + 1002)

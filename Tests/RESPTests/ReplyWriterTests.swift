@@ -31,7 +31,7 @@ import Testing
   }
 
   @Test(arguments: [RESPVersion.two, .three])
-  func substitutesOfRESP2(version: RESPVersion) {
+  func resp3TypesFallBackToRESP2Equivalents(version: RESPVersion) {
     let isThree = version == .three
     #expect(written { $0.writeNull(version) } == (isThree ? "_\r\n" : "$-1\r\n"))
     #expect(written { $0.writeNullArray(version) } == (isThree ? "_\r\n" : "*-1\r\n"))

@@ -131,7 +131,7 @@ import Testing
     #expect(failure("PING\r\n", limits: none) != nil)
   }
 
-  @Test func tellsWhatItNeeds() throws {
+  @Test func reportsBytesNeeded() throws {
     var scanner = RequestScanner(limits: ScanLimits())
     func needed(_ text: String) throws -> Int {
       #expect(try bytes(text).withUnsafeBytes { try scanner.next(in: $0, from: 0) } == nil)
@@ -159,7 +159,7 @@ import Testing
     #expect(scanner.arguments == [ArgumentRange(start: 8, count: 4)])
   }
 
-  @Test func storageIsReusedAndAHugeRequestsGivenBack() throws {
+  @Test func reusesStorageAndShrinksItAfterHugeRequest() throws {
     var scanner = RequestScanner(limits: ScanLimits())
     func scan(_ words: Int) throws {
       var stream: [UInt8] = []

@@ -2,9 +2,9 @@
 import RESP
 import Testing
 
-@Suite("Requests written into room that is there")
+@Suite("Writing requests into preallocated buffers")
 struct RequestWriterTests {
-  @Test("The same bytes as when it grows step by step, whatever the lengths")
+  @Test("The output matches writeCommand for arguments of many lengths")
   func likeWriteCommand() {
     let sizes = [0, 1, 9, 10, 11, 99, 100, 101, 999, 1000, 1001, 9999, 10_000, 123_456]
     for size in sizes {
