@@ -91,7 +91,7 @@ struct NameResolverTests {
     Issue.record("the condition never held", sourceLocation: sourceLocation)
   }
 
-  @Test("The last good address is used where resolving fails or hangs, and replaced by a new one")
+  @Test("The last good address is used while lookups fail or hang, until one succeeds")
   func lastGood() async throws {
     let dns = FakeDNS()
     let names = Self.make(dns)
@@ -123,7 +123,7 @@ struct NameResolverTests {
     }
   }
 
-  @Test("A hanging resolver takes few threads, and one lookup a name")
+  @Test("A hanging resolver uses a bounded number of threads and one lookup per name")
   func bounded() async throws {
     let dns = FakeDNS()
     dns["kept"] = "192.0.2.9"
@@ -148,7 +148,7 @@ struct NameResolverTests {
     dns.release()
   }
 
-  @Test("Names looked up ahead of need are there when the resolver has died")
+  @Test("Prefetched names still resolve after DNS fails")
   func ahead() async throws {
     let dns = FakeDNS()
     dns["replica"] = "192.0.2.7"
@@ -160,8 +160,7 @@ struct NameResolverTests {
     #expect(try await Self.ask(names, "replica") == ["192.0.2.7:6379"])
   }
 
-  @Test(
-    "The system's resolver knows what /etc/hosts says, and a reason where there is no such name")
+  @Test("The system resolver finds localhost and explains an unknown name")
   func system() throws {
     let localhost = try SystemLookUp.addresses(of: "localhost").get()
     #expect(localhost.contains { ["127.0.0.1", "::1"].contains($0.ipAddress) })

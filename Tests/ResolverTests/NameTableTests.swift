@@ -52,7 +52,7 @@ struct NameTableTests {
     return table
   }
 
-  @Test("All who ask at the same time share one lookup, and its answer")
+  @Test("Concurrent requests for a name share one lookup")
   func shared() {
     let table = Rig()
     #expect(table.ask("a", 1, 0) == (.wait(timeoutMilliseconds: nil), true))
@@ -66,7 +66,7 @@ struct NameTableTests {
     #expect(table.ask("a", 4, 11) == (.wait(timeoutMilliseconds: 200), true))
   }
 
-  @Test("Where nothing is known, a failure is everybody's, with its reason")
+  @Test("Without a cached address, every waiter gets the lookup's error")
   func unknown() {
     let table = Rig()
     _ = table.ask("a", 1, 0)
@@ -83,7 +83,7 @@ struct NameTableTests {
     #expect(table.giveUp("a", 3) == .failure(Self.broken))
   }
 
-  @Test("The last good addresses stand in where a lookup fails, or takes too long")
+  @Test("The last good addresses are used if a lookup fails or times out")
   func lastGood() {
     let table = Self.knowing()
     #expect(table.ask("a", 2, 1000) == (.wait(timeoutMilliseconds: 200), true))
@@ -106,7 +106,7 @@ struct NameTableTests {
     #expect(table.trouble(with: "a", 9300)?.reason == "the lookup timed out")
   }
 
-  @Test("A name that comes and goes is noted once a minute, one that nobody needs never")
+  @Test("A flapping name is logged once a minute, and an unused name is never logged")
   func notes() {
     let table = Self.knowing()
     var notes: [Int] = []
@@ -123,7 +123,7 @@ struct NameTableTests {
     #expect(table.lookedUp("listed", .failure(error), 0).note == nil)
   }
 
-  @Test("The number of names is bounded: one without addresses goes first, one in use last")
+  @Test("A full table evicts unresolved names first and names in use last")
   func bounded() {
     let table = Rig()
     for (name, request) in [("used", 1), ("old", 2)] {
@@ -144,7 +144,7 @@ struct NameTableTests {
     }
   }
 
-  @Test("Where all names are being looked up another one is refused")
+  @Test("A new name is refused if the table is full of pending lookups")
   func refused() {
     let table = Rig(names: 1)
     _ = table.ask("a", 1, 0)
