@@ -28,7 +28,7 @@ import Testing
     (100, 150, " IDLE 3600 ABSOLUTE 3600", "visit"), (100, 150, " ABSOLUTE 3599", "create"),
     (100, 150, " IDLE 9000 ABSOLUTE 8000", "create"), (100, 150, " USER u", "epoch"),
   ])
-  func knowledgeIsUsedWhileItIsFresh(
+  func usesCachedClockAndEpochWhileFresh(
     answered: Int64, next: Int64, options: String, script: String?
   ) throws {
     var hints = SessionHints()
@@ -48,7 +48,7 @@ import Testing
     #expect(arguments.suffix(2) == [bytes("all"), bytes("epoch")])
   }
 
-  @Test func manyAreCountedByOneCall() async throws {
+  @Test func oneCallAddsManySessionsToActiveSet() async throws {
     try await withSessions { rig, runner in
       let active = runner.keys.active
       _ = try runner.redis(bytes("ZADD"), active, bytes(1), bytes("over"))
@@ -63,7 +63,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], [false, true])
-  func bothAreTheSame(isAfterLogout: Bool, replaying: Bool) async throws {
+  func createAndVisitScriptsStoreSameFields(isAfterLogout: Bool, replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in
       if isAfterLogout { try runner.run("LOGOUTALL", "*") }
       let first = try runner.create("a", "META", "{}")

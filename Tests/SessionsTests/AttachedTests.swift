@@ -36,7 +36,7 @@ import Testing
   }
 
   /// More than a thousand steps: no epoch ends a framework's key that the logout does not reach.
-  @Test func aLogoutReachesTheLastOfVeryMany() async throws {
+  @Test func logoutReachesLastKeyOfHugeIndex() async throws {
     try await withSessions { _, runner in
       let keys = try attach(runner, ["last"])
       let index = runner.keys.attached(toUser: bytes("u"))
@@ -47,7 +47,7 @@ import Testing
     }
   }
 
-  @Test func anUnconfirmedLogoutIsToldAgainInPages() async throws {
+  @Test func unconfirmedLogoutIsRetriedInPages() async throws {
     try await withSessions { _, runner in
       let keys = try attach(runner, (0..<250).map { "key\($0)" })
       let revocation = PendingRevocation(members: keys.map { bytes("k1:") + $0 })
@@ -58,7 +58,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func oneOfThemMayBeKept(replaying: Bool) async throws {
+  func logoutCanSpareOneAttachedKey(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in
       let keys = try attach(runner, ["a", "b", "c"])
       let logout = try runner.run(
@@ -71,7 +71,7 @@ import Testing
   }
 
   /// A slow request writes its session after the logout: the mark tells the daemon to ignore it.
-  @Test func whatWasEndedIsMarked() async throws {
+  @Test func revokedKeysGetTombstones() async throws {
     try await withSessions({ $0.erasedMilliseconds = 30_000 }) { _, runner in
       let keys = try attach(runner, ["a", "b"])
       let row = try #require(try runner.run("LIST", "u").rows.first)
@@ -88,7 +88,7 @@ import Testing
   /// A service that logs in each hour must not log out the user's devices, nor does who attaches a
   /// key again.
   @Test(arguments: [false, true])
-  func theLivingStayWhileThereIsRoom(replaying: Bool) async throws {
+  func evictsLiveKeysOnlyAboveUserLimit(replaying: Bool) async throws {
     try await withSessions(replaying: replaying, { $0.perUserMax = 12 }) { _, runner in
       let living = try attach(runner, (0..<11).map { "\($0)" })
       for number in 0..<3 {
@@ -103,7 +103,7 @@ import Testing
     }
   }
 
-  @Test func manyAreAllEndedBeforeTheAnswer() async throws {
+  @Test func logoutDeletesAllAttachedKeysBeforeReplying() async throws {
     try await withSessions { _, runner in
       let keys = try attach(runner, (0..<250).map { "\($0)" })
       // What is gone by itself is forgotten at later logins.

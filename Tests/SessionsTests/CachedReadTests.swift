@@ -23,7 +23,7 @@ import Testing
     return id
   }
 
-  @Test func itTellsWhatAWholeOneTells() async throws {
+  @Test func cachedReadMatchesFullRead() async throws {
     try await withSessions { rig, runner in
       let id = try Self.known(runner)
       try rig.connect().run("SET", id, "b")
@@ -41,7 +41,7 @@ import Testing
     ("LOGOUTALL u", "nil"), ("LOGOUTALL *", "nil"), ("BIND ID 10.0.0.0/8", "BINDMISMATCH"),
     ("REGENERATE ID USER v", "nil"),
   ])
-  func whatAnotherHostDoesIsSeen(command: String, outcome: String) async throws {
+  func seesChangesFromAnotherHost(command: String, outcome: String) async throws {
     try await withSessions { rig, runner in
       let id = try Self.known(runner)
       let words = command.split(separator: " ").map { bytes($0 == "ID" ? id : String($0)) }
@@ -57,7 +57,9 @@ import Testing
 
   /// `seen` would not tell of a change in the same millisecond, and a late reply is an old one.
   @Test(arguments: [(0, 0, false), (1, 0, false), (2, 0, true), (2, 100, true), (2, 101, false)])
-  func anEndIsNotAlwaysKnown(unseenMilliseconds: Int64, delayMilliseconds: Int64, isKnown: Bool) {
+  func cachesExpiryOnlyIfReliable(
+    unseenMilliseconds: Int64, delayMilliseconds: Int64, isKnown: Bool
+  ) {
     let read = PlainRead(
       slides: true, slidingPercent: 5, known: nil, globalEpoch: GlobalEpoch(), nowMilliseconds: 0)
     let living = SessionRecord(
@@ -70,7 +72,7 @@ import Testing
     #expect((hint?.content?.end != nil) == isKnown)
   }
 
-  @Test func twoSessionsOfOnePlaceAreBothKnown() {
+  @Test func cacheKeepsTwoCollidingSessions() {
     var hints = SessionHints()
     let ids = ["a", "b", "c"].map { bytes("the same beginning " + $0) }
     for id in [ids[0], ids[1], ids[1]] {

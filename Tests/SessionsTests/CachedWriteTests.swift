@@ -19,7 +19,7 @@ import Testing
   }
 
   @Test(arguments: [nil, "u"])
-  func aReadMakesTheNextWriteShort(user: String?) async throws {
+  func readEnablesFastPathForNextWrite(user: String?) async throws {
     try await withSessions { rig, runner in
       let id = try runner.run(
         (["CREATE", "a"] + (user.map { ["USER", $0] } ?? [])).map { bytes($0) }
@@ -45,7 +45,7 @@ import Testing
   }
 
   /// Frameworks choose ids themselves: one may come again once its session has expired.
-  @Test func whatIsKnownOfAFormerSessionIsNotWrittenToTheNext() async throws {
+  @Test func staleCacheEntryIsNotAppliedToReusedID() async throws {
     try await withSessions({ $0.compressionBytesMin = 1000 }) { rig, runner in
       let id = bytes("abcdefghijklmnop")
       let create = [bytes("CREATE"), bytes("small"), bytes("ID"), id]
@@ -60,7 +60,7 @@ import Testing
     }
   }
 
-  @Test func logoutsAreHeeded() async throws {
+  @Test func respectsLogouts() async throws {
     try await withSessions { rig, runner in
       let ids = try (0..<2).map { try runner.create("\($0)", "USER", "u") }
       let other = try rig.connect()
@@ -73,7 +73,7 @@ import Testing
     }
   }
 
-  @Test func locksAreHeeded() async throws {
+  @Test func respectsLocks() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("a")
       let lock = runner.keys.lock(try runner.stored(id))
@@ -88,7 +88,7 @@ import Testing
     }
   }
 
-  @Test func packedDataCanBeRead() async throws {
+  @Test func compressedDataRoundTrips() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("a")
       try runner.run([bytes("GET"), id])
@@ -104,7 +104,7 @@ import Testing
 
   /// Another host gives it a shorter life: what is written must not end for that.
   /// A failover may give a version away twice.
-  @Test func othersPackedDataOfTheSameVersionCanBeRead() async throws {
+  @Test func overwritesAnotherHostsCompressedDataOfSameVersion() async throws {
     try await withSessions { rig, runner in
       let id = try runner.create("a")
       try runner.run([bytes("GET"), id])
@@ -116,7 +116,7 @@ import Testing
     }
   }
 
-  @Test func aNewIdleTimeIsHeeded() async throws {
+  @Test func respectsChangedIdleTimeout() async throws {
     try await withSessions { rig, runner in
       let id = try runner.create("a")
       try runner.run([bytes("GET"), id])
@@ -132,7 +132,7 @@ import Testing
   }
 
   /// The expiry slides though every write is short.
-  @Test func theExpirySlidesInTime() async throws {
+  @Test func fastPathWritesStillSlideExpiry() async throws {
     try await withSessions({ $0.slidingPercent = 1 }) { _, runner in
       let id = try runner.create("a", "IDLE", "5")
       let key = try runner.sessionKey(id)
@@ -151,7 +151,7 @@ import Testing
   }
 
   /// The reply to a short write is lost, and others write before it is sent again.
-  @Test func aSecondRunFindsTheFirst() async throws {
+  @Test func retryDetectsEarlierExecution() async throws {
     try await withSessions { rig, runner in
       let id = try runner.create("a")
       let other = try rig.connect()

@@ -42,7 +42,7 @@ import Testing
     return host
   }
 
-  @Test func onlyBracedNamesAreReserved() {
+  @Test func onlyNamesWithHashTagAreReserved() {
     let keys = SessionKeys(prefix: "", isCluster: true)
     let name = bytes("n")
     let own: [[UInt8]] = [

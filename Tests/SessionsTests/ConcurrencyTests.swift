@@ -30,7 +30,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func incrementsUnderVersionEndExactly(replaying: Bool) async throws {
+  func concurrentVersionedIncrementsLoseNoUpdate(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in
       let id = try runner.create("0")
       _ = try await rig.parallel(100) { _, runner in

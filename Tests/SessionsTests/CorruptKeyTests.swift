@@ -8,7 +8,7 @@ import Testing
 /// and nobody is let in.
 @Suite struct CorruptKeyTests {
   @Test(arguments: ["0", "-1", "1.5", "0.1", "inf", "nan", "text", ""])
-  func whatIsNoLifetimeIsNoSession(idle: String) async throws {
+  func sessionWithInvalidLifetimeIsTreatedAsMissing(idle: String) async throws {
     try await withSessions { _, runner in
       let id = try runner.create("a")
       _ = try runner.redis(bytes("HSET"), try runner.sessionKey(id), bytes("idle"), bytes(idle))
@@ -29,7 +29,7 @@ import Testing
     }
   }
 
-  @Test func aSessionWhoseLockIsNoneKeepsItsID() async throws {
+  @Test func corruptLockFailsRegenerationAndKeepsID() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("a")
       let lock = runner.keys.lock(try runner.stored(id))

@@ -13,11 +13,11 @@ import Testing
   }
 
   @Test(arguments: ["", "a", String(repeating: "a", count: 63), String(repeating: "g", count: 64)])
-  func otherThan64DigitsAreNoKey(text: String) {
+  func keyMustHave64HexDigits(text: String) {
     #expect(EncryptionKeys.Key(hexadecimal: text) == nil)
   }
 
-  @Test func everythingComesBack() throws {
+  @Test func encryptionRoundTrips() throws {
     let keys = EncryptionKeys([try Self.key("1")])
     var random = SeededGenerator(seed: 3)
     for count in [0, 1, 3, 4, 300, 5000] {
@@ -31,14 +31,14 @@ import Testing
     }
   }
 
-  @Test func theSameDataOfTheSameSessionGiveTheSameBytes() throws {
+  @Test func encryptionIsDeterministicPerSession() throws {
     let keys = EncryptionKeys([try Self.key("1")])
     let plain = StoredData(packing: bytes("data"), from: 1024)
     #expect(keys.seal(plain, of: [1]) == keys.seal(plain, of: [1]))
     #expect(keys.seal(plain, of: [1]) != keys.seal(plain, of: [2]))
   }
 
-  @Test func damageAndForeignKeysAreTold() throws {
+  @Test func detectsCorruptionAndUnknownKeys() throws {
     let keys = EncryptionKeys([try Self.key("1")])
     let sealed = keys.seal(StoredData(packing: bytes("data"), from: 1024), of: [1])
     for place in 8..<sealed.bytes.count {
@@ -62,7 +62,7 @@ import Testing
     #expect("\(configuration)".contains("encryptionKeys: 1 keys"))
   }
 
-  @Test func formerKeysAreNeededNoMoreAfterARekey() async throws {
+  @Test func oldKeysAreUnnecessaryAfterRekey() async throws {
     let (old, new) = (try Self.key("a"), try Self.key("b"))
     try await withSessions({ $0.scanKeysPerSecond = 1_000_000 }) { _, runner in
       func rekey(_ more: String...) throws -> [Int64?] {
@@ -97,7 +97,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func aSessionLivesOnWhileKeysComeAndGo(replaying: Bool) async throws {
+  func sessionSurvivesKeyRotation(replaying: Bool) async throws {
     let (old, new) = (try Self.key("a"), try Self.key("b"))
     let secret = "the basket of Mrs. Miller"
     try await withSessions(replaying: replaying) { _, runner in

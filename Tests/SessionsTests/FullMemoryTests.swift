@@ -37,7 +37,7 @@ import Testing
     }
   }
 
-  @Test func whoIsLoggedInStaysSo() async throws {
+  @Test func existingSessionIsReadableAndSlidesAtMaxmemory() async throws {
     try await withRedis { runner in
       let id = try runner.create("a", "USER", "u")
       let key = try runner.sessionKey(id)
@@ -53,7 +53,7 @@ import Testing
     }
   }
 
-  @Test func whoLogsOutIsLoggedOut() async throws {
+  @Test func logoutsWorkAtMaxmemory() async throws {
     try await withRedis { runner in
       let ids = try ["u", "u", "v", "v", "w"].map { try runner.create("a", "USER", $0) }
       try Self.fill(runner)

@@ -8,7 +8,7 @@ import Testing
 /// `SESSION.LOGOUTALL *`.
 @Suite struct GlobalLogoutTests {
   @Test(arguments: [false, true])
-  func itEndsEverySessionAtEveryHost(replaying: Bool) async throws {
+  func revokesEverySessionOnEveryHost(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in
       let ids = try [runner.create("a", "USER", "u"), runner.create("b", "USER", "v")]
       let visitor = try runner.create("no user")
@@ -57,7 +57,7 @@ import Testing
     }
   }
 
-  @Test func itDeletesFrameworksKeysToo() async throws {
+  @Test func deletesAttachedKeys() async throws {
     try await withSessions { _, runner in
       let keys = try (0..<230).map { number in
         let key = bytes("\(runner.configuration.prefix)php:\(number)")
@@ -72,7 +72,7 @@ import Testing
   }
 
   /// The master that heard of it is lost before any replica heard of it.
-  @Test func aRetryTellsTheNextMaster() async throws {
+  @Test func retryAppliesLogoutOnNewMaster() async throws {
     try await withSessions { rig, runner in
       let id = try runner.create("a")
       for round in 0..<2 {
@@ -106,7 +106,7 @@ import Testing
     }
   }
 
-  @Test func nobodyIsCalledEverybody() async throws {
+  @Test func rejectsAsteriskAsUserID() async throws {
     try await withSessions { _, runner in
       for command in [
         ["CREATE", "x", "USER", "*"], ["LIST", "*"], ["LOGIN", "*", "OK"], ["STATS", "USER", "*"],

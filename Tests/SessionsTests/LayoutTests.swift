@@ -45,7 +45,7 @@ import Testing
   /// It has the same name in both key formats.
   private static let logoutMarker = "user:{u}:revoked"
 
-  @Test func aRedisWithoutSessionsGetsBraces() async throws {
+  @Test func redisWithoutSessionsUsesHashTags() async throws {
     try await withSessions { rig, runner in
       try Self.set(nil, runner)
       let host = try rig.connect()
@@ -57,7 +57,7 @@ import Testing
     }
   }
 
-  @Test func formerSessionsKeepTheirSpellingUntilTheUpgrade() async throws {
+  @Test func legacySessionsKeepTheirKeyFormatUntilUpgrade() async throws {
     try await withFormer { _, host, id in
       #expect(try host.run("GET", id)["data"] == .text("a"))
       #expect(try host.run("SET", id, "b", "TOKEN", "ab:1") == .value(.integer(2)))
@@ -76,7 +76,7 @@ import Testing
   }
 
   /// Redis may have evicted the sessions that it is asked about.
-  @Test func whereNoSessionIsFoundTheFormerSpellingStays() async throws {
+  @Test func keepsLegacyKeyFormatIfSampledSessionsWereEvicted() async throws {
     try await withFormer { _, host, id in
       let evicted = (1...40).flatMap { [bytes($0 % 2 == 0 ? 1 : 1 << 50), bytes("evicted\($0)")] }
       _ = try host.client.command([bytes("ZADD"), host.keys.active] + evicted)
@@ -121,7 +121,7 @@ import Testing
   }
 
   /// Its former keys are spelt like the present ones of the user `u`.
-  @Test func aNameInBracesTakesNobodysKeys() async throws {
+  @Test func userIDInBracesDoesNotCollideWithHashTag() async throws {
     try await withFormer { _, host, id in
       _ = try host.create("b", "USER", "{u}")
       try Self.set(.moving, host)
@@ -141,7 +141,7 @@ import Testing
     }
   }
 
-  @Test func anUpgradeThatNoReplicaHasIsNotOver() async throws {
+  @Test func unreplicatedUpgradeStaysInProgress() async throws {
     try await withFormer { _, host, id in
       host.isConfirming = false
       let reply = try host.run("SWEEP", "UPGRADE")

@@ -59,7 +59,7 @@ import Testing
 
   /// A parallel request may have written since the login's page read the session.
   @Test(arguments: [false, true])
-  func aLoginHeedsVersionLockAndBinding(replaying: Bool) async throws {
+  func loginChecksVersionLockAndBinding(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in
       let id = text(try runner.create("1", "BIND", "10.0.0.0/8", "ENFORCE"))
       try runner.run("SET", id, "2")
@@ -107,7 +107,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func anAppMayMakeTheID(replaying: Bool) async throws {
+  func createAcceptsClientSuppliedID(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in
       let id = "Laravel-makes-40-letters-as-it-likes-0001"
       let created = try runner.run("CREATE", "1", "ID", id)
@@ -122,7 +122,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func aFrameworksSessionIsTakenOver(replaying: Bool) async throws {
+  func importsFrameworkSession(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in
       let key = bytes(rig.configuration.prefix + "sess:abcdefghijklmnop")
       _ = try runner.redis(bytes("SET"), key, bytes("cart"), bytes("EX"), bytes("300"))
@@ -145,7 +145,7 @@ import Testing
     }
   }
 
-  @Test func aFrameworksSessionMayBeTooLarge() async throws {
+  @Test func rejectsOversizedImport() async throws {
     try await withSessions({ $0.dataBytesMax = 100 }) { rig, runner in
       let key = bytes(rig.configuration.prefix + "sess:abcdefghijklmnop")
       let value = [UInt8](repeating: 120, count: 101)
@@ -155,7 +155,7 @@ import Testing
     }
   }
 
-  @Test func itIsToldWhyThereIsNoSession() async throws {
+  @Test func reportsWhySessionIsMissing() async throws {
     try await withSessions { _, runner in
       let ids = try (0..<4).map { text(try runner.create("\($0)", "USER", "u")) }
       func why(_ id: String) throws -> String? { try runner.run("GET", id, "REASON").reason }

@@ -19,7 +19,7 @@ import Testing
     }
   }
 
-  @Test func logoutAllIsCertainAtOnceAndTidiesUpLater() async throws {
+  @Test func logoutAllAppliesImmediatelyAndCleansUpLater() async throws {
     try await withMany { runner, ids in
       let kept = ids[Self.count / 2]
       let reply = try runner.run([bytes("LOGOUTALL"), bytes("u"), bytes("EXCEPT"), kept])
@@ -40,7 +40,7 @@ import Testing
     }
   }
 
-  @Test func eachIsCountedListedAndFound() async throws {
+  @Test func statsListAndKillCoverEverySession() async throws {
     try await withMany { runner, ids in
       #expect(
         try runner.run("STATS", "USER", "u")["sessions"] == .integer(Int64(Self.count)))
@@ -76,7 +76,7 @@ import Testing
     }
   }
 
-  @Test func aLimitCountsTheLiving() async throws {
+  @Test func limitCountsOnlyLiveSessions() async throws {
     try await withMany { runner, ids in
       for id in ids.dropFirst(2) { _ = try runner.redis(bytes("DEL"), try runner.sessionKey(id)) }
       let third = try runner.run("CREATE", "x", "USER", "u", "LIMIT", "3", "REJECT")
@@ -88,7 +88,7 @@ import Testing
   }
 
   /// Redis ends a page at a time, and the answer comes when all are ended.
-  @Test(arguments: [false, true]) func aLimitHoldsWhenTheAnswerComes(isLogin: Bool) async throws {
+  @Test(arguments: [false, true]) func evictionCompletesBeforeReply(isLogin: Bool) async throws {
     try await withMany { runner, ids in
       let visit = text(try runner.create("x"))
       let words = isLogin ? ["REGENERATE", visit] : ["CREATE", "x"]
@@ -101,7 +101,7 @@ import Testing
   }
 
   /// A service that logs in for each call, and whose user has one session that lives.
-  @Test func theDeadGoBeforeTheLiving() async throws {
+  @Test func prunesExpiredEntriesBeforeEvictingLiveSessions() async throws {
     try await withSessions({ $0.perUserMax = 10 }) { _, runner in
       let living = try runner.create("1", "USER", "u", "ABSOLUTE", "5000")
       for _ in 0..<30 {
@@ -113,7 +113,7 @@ import Testing
   }
 
   /// A day after a bot's busy hour the user logs in.
-  @Test func whatIsOverGoesInPages() async throws {
+  @Test func prunesExpiredEntriesInPages() async throws {
     try await withSessions { _, runner in
       _ = try runner.create("a", "USER", "u")
       let index = runner.keys.index(ofUser: bytes("u"))
@@ -127,7 +127,7 @@ import Testing
   }
 
   /// A cursor means nothing on another master.
-  @Test func aSearchBeginsAnewAtAnotherMaster() async throws {
+  @Test func scanRestartsOnNewMaster() async throws {
     try await withMany { runner, ids in
       let handle = IndexMember.handle(of: IndexMember.session(try runner.stored(ids[0])))
       runner.beforeCall = { _ in runner.hasMasterChanged = runner.calls.count == 4 }
@@ -143,7 +143,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func nobodyHasMoreThanTheSettingAllows(replaying: Bool) async throws {
+  func enforcesPerUserMax(replaying: Bool) async throws {
     try await withSessions(replaying: replaying, { $0.perUserMax = 3 }) { _, runner in
       let ids = try (0..<6).map { try runner.create("\($0)", "USER", "u") }
       #expect(try runner.run("LIST", "u").rows.count == 3)

@@ -43,7 +43,7 @@ import Testing
     return hints
   }
 
-  @Test func aWriteThatMayHaveBeenExecutedIsNotToldAsNotExecuted() throws {
+  @Test func possiblyExecutedWriteIsUncertain() throws {
     var set = try Self.operation("SESSION.SET", "ID", "data")
     let first = set.start(nowMilliseconds: 0, hints: Self.hints())
     #expect(Self.script(first) == "write")
@@ -52,7 +52,7 @@ import Testing
   }
 
   /// The call under way is not sent to the next master, and the former one may have executed it.
-  @Test func aCommandThatHasBegunAgainIsNotToldAsNotExecuted() throws {
+  @Test func restartedCommandIsUncertainWithoutMaster() throws {
     var destroy = try Self.operation("SESSION.DESTROY", "ID")
     _ = destroy.start(nowMilliseconds: 0)
     let epochs = RESPValue.array([.null, .text("braces")])
@@ -66,12 +66,12 @@ import Testing
   @Test(arguments: [
     ("7: WRONGTYPE no hash", "WRONGTYPE"), ("7: @user_script: 7: attempt to index nil", "ERR"),
   ])
-  func theErrorOfRedis6BeginsWithItsOwnWord(rest: String, word: String) {
+  func extractsErrorCodeFromRedis6ScriptError(rest: String, word: String) {
     let text = "ERR Error running script (call to f_77): @user_script:" + rest
     #expect(SessionReply.error(SessionOperation.withoutScript(text)).word == word)
   }
 
-  @Test func aWriteThatIsNotReplicatedIsSaidToBeSoAtOnce() throws {
+  @Test func returnsUnreplicatedImmediately() throws {
     var set = try Self.operation("SESSION.SET", "ID", "data")
     _ = set.start(nowMilliseconds: 0, hints: Self.hints())
     let step = set.received(.error("UNREPLICATED by 0 replicas"), nowMilliseconds: 0)

@@ -193,7 +193,7 @@ import Testing
   }
 
   /// While no replica has confirmed the end: a driver must hear of a login beside its request.
-  @Test func aDeniedSessionsReasonIsAskedForAndTheSessionNotGivenOut() throws {
+  @Test func revokedSessionReturnsReasonButNoData() throws {
     func parse(_ line: String) throws -> SessionOperation {
       var random = SeededGenerator(seed: 1)
       let words = "SESSION.GET \(Self.id) \(line)".split(separator: " ").map { bytes(String($0)) }

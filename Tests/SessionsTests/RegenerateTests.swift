@@ -61,7 +61,7 @@ import Testing
   }
 
   /// As after a failover to a node whose clock is an hour behind.
-  @Test func aClockThatGoesBackMakesNoGraceLonger() async throws {
+  @Test func backwardClockDoesNotExtendGracePeriod() async throws {
     try await withSessions { _, runner in
       let old = try runner.create("1")
       let new = try runner.run([bytes("REGENERATE"), old]).id
@@ -108,7 +108,7 @@ import Testing
     }
   }
 
-  @Test func tombstoneOutlivesItsGraceAndBindsNewly() async throws {
+  @Test func tombstoneCoversGracePeriodAndNewBindingApplies() async throws {
     try await withSessions({ $0.tombstoneSeconds = 10 }) { _, runner in
       let old = try runner.create("1", "BIND", "::1")
       let new = try runner.run(
@@ -207,7 +207,7 @@ import Testing
     }
   }
 
-  @Test func aSealThatWasTamperedWithLeadsNowhere() async throws {
+  @Test func tamperedSuccessorIDDoesNotResolve() async throws {
     try await withSessions { _, runner in
       let old = try runner.create("1")
       try runner.run([bytes("REGENERATE"), old])
@@ -220,7 +220,7 @@ import Testing
     }
   }
 
-  @Test func pendingOnesAreToBeDenied() async throws {
+  @Test func unconfirmedRegenerationCreatesPendingRevocation() async throws {
     try await withSessions { _, runner in
       runner.isConfirming = false
       let old = try runner.create("1")
@@ -239,7 +239,7 @@ import Testing
       #expect(runner.last?.pendingRevocations.first?.handles == [login["handle"].text ?? ""])
     }
   }
-  @Test func denialsAreAnsweredAsIfThereWereNoSession() throws {
+  @Test func revokedSessionIsTreatedAsMissing() throws {
     var random = SeededGenerator(seed: 4)
     let id = SessionID(random: &random)
     let handle = IndexMember.handle(of: IndexMember.session(id.stored(as: .hashed)))

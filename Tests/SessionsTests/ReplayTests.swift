@@ -13,7 +13,7 @@ import Testing
     return try runner.send(call)
   }
 
-  @Test func setAnswersAsTheFirstTimeThoughOthersWrote() async throws {
+  @Test func retriedSetReturnsOriginalResultAfterOtherWrites() async throws {
     try await withSessions { _, runner in
       let id = text(try runner.create("1"))
       try runner.run("SET", id, "2", "VERSION", "1")
@@ -34,7 +34,7 @@ import Testing
     }
   }
 
-  @Test func regenerateFindsThatItHasWon() async throws {
+  @Test func retriedRegenerateDetectsItsOwnCommit() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("1")
       try runner.run([bytes("REGENERATE"), id, bytes("GRACE"), bytes("0")])

@@ -35,7 +35,7 @@ import Testing
 
   /// What Redis costs most is a script: a usual read runs none, and asks for its user's epoch in
   /// the same write once this host knows whose session it is.
-  @Test func aUsualReadIsOneWriteWithoutAScript() async throws {
+  @Test func typicalReadIsOneRoundTripWithoutScript() async throws {
     try await withSessions(replaying: false) { rig, runner in
       let id = try runner.run("CREATE", "data", "USER", "u1").id
       let get = { try runner.run([bytes("GET"), id, bytes("REASON")]) }
@@ -61,7 +61,7 @@ import Testing
   }
 
   /// How long a session lives is asked for once, and again when another host has changed it.
-  @Test func aKnownLifetimeIsNotAskedFor() async throws {
+  @Test func cachedLifetimeIsNotFetchedAgain() async throws {
     try await withSessions { rig, runner in
       let id = try runner.create("data", "USER", "u")
       /// Whether each call of a read asks for it.
@@ -83,7 +83,7 @@ import Testing
   }
 
   /// An app may write to a session's key itself, and a number there must end nobody.
-  @Test func whatNoDaemonWroteCanBeRead() async throws {
+  @Test func externallyWrittenExtremeValuesDoNotCrashReads() async throws {
     try await withSessions { _, runner in
       let id = try runner.run("CREATE", "data").id
       let key = try runner.sessionKey(id)
@@ -105,7 +105,7 @@ import Testing
   }
 
   /// Some frameworks write each session at the end of each request.
-  @Test func whatWasWrittenBeforeIsOnlyRead() async throws {
+  @Test func unchangedDataIsNotRewritten() async throws {
     try await withSessions { rig, runner in
       let id = try runner.create("a", "USER", "u")
       func set(_ data: String, _ more: String...) throws -> (reply: SessionReply, scripts: Int) {
@@ -210,7 +210,7 @@ import Testing
     }
   }
 
-  @Test func idleSlidesAndEnds() async throws {
+  @Test func idleTimeoutSlidesAndExpires() async throws {
     try await withSessions { _, runner in
       let left = text(try runner.create("left", "IDLE", "1"))
       let touched = text(try runner.create("touched", "IDLE", "1"))
@@ -222,7 +222,7 @@ import Testing
     }
   }
 
-  @Test func absoluteCapsIdle() async throws {
+  @Test func absoluteLifetimeCapsIdleTimeout() async throws {
     try await withSessions { _, runner in
       let id = text(try runner.create("data", "IDLE", "100", "ABSOLUTE", "1"))
       #expect(try runner.run("GET", id)["ttl"].integerValue ?? 9999 <= 1000)
@@ -242,7 +242,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func readsSpareTheWriteAndHonourNotouch(replaying: Bool) async throws {
+  func readsAvoidUnneededWritesAndHonorNotouch(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in
       let id = try runner.create("data", "IDLE", "100")
       let key = try runner.sessionKey(id)
@@ -279,7 +279,7 @@ import Testing
   }
 
   /// As after a failover to a node whose clock is an hour behind.
-  @Test func itSlidesThoughTheClockWentBack() async throws {
+  @Test func expirySlidesAfterClockMovesBackward() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("data", "IDLE", "100")
       let key = try runner.sessionKey(id)
@@ -321,7 +321,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func dataAreCompressedAndLimited(replaying: Bool) async throws {
+  func dataIsCompressedAndLimited(replaying: Bool) async throws {
     try await withSessions(replaying: replaying, { $0.dataBytesMax = 5000 }) { _, runner in
       let long = String(repeating: "abc", count: 1000)
       let id = try runner.create(long)
@@ -347,7 +347,7 @@ import Testing
     }
   }
 
-  @Test func redisErrorsArePassedOnWithoutThePlaceInTheScript() async throws {
+  @Test func redisErrorsOmitScriptLocation() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("data")
       let key = try runner.sessionKey(id)

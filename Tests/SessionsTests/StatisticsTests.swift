@@ -45,7 +45,7 @@ import Testing
 
   /// A lockout is built on the answer: a flood of made-up names must not switch it off.
   @Test(arguments: [false, true])
-  func madeUpNamesCrowdNoUserOut(replaying: Bool) async throws {
+  func unknownNamesDoNotDisplaceKnownUsers(replaying: Bool) async throws {
     try await withSessions(replaying: replaying, { $0.countedUsersMax = 8 }) { _, runner in
       func fails(_ user: String) throws -> Int64? {
         try runner.run("LOGIN", user, "FAIL")["fail"].integerValue
@@ -90,7 +90,7 @@ import Testing
 
   /// Who guesses passwords is found by name and by address, whatever else fails.
   @Test(arguments: [false, true])
-  func whoFailsMostIsFirst(replaying: Bool) async throws {
+  func ranksUsersAndAddressesByFailedLogins(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in
       for (user, address, count) in [("ann", "10.0.0.7", 3), ("bob", "fd00::1", 2)] {
         for _ in 0..<count { try runner.run("LOGIN", user, "FAIL", "IP", address) }
@@ -119,7 +119,7 @@ import Testing
     }
   }
 
-  @Test func aUserWithVeryManySessionsIsNoted() async throws {
+  @Test func reportsLargestSessionCountOfAnyUser() async throws {
     try await withSessions { _, runner in
       #expect(try runner.run("STATS", "ACTIVE")["largest_user"] == .null)
       for _ in 0..<(StatisticsScript.crowdedFrom + 3) {
@@ -138,7 +138,7 @@ import Testing
     }
   }
 
-  @Test func aSweepGoesOnWhereItEnded() throws {
+  @Test func sweepResumesFromCursor() throws {
     var random = SeededGenerator(seed: 1)
     let words = ["SESSION.SWEEP", "DRYRUN", "RATE", "100", "FOR", "1", "CURSOR", "9"]
     guard
@@ -180,7 +180,7 @@ import Testing
     }
   }
 
-  @Test func durationIsASample() async throws {
+  @Test func durationStatisticsAreSampled() async throws {
     try await withSessions({ $0.scanKeysPerSecond = 1_000_000 }) { _, runner in
       for age in 1...20 {
         let id = try runner.create("x")
@@ -332,7 +332,7 @@ import Testing
     #expect(reply["without_ttl"] == .integer(1))
   }
 
-  @Test func scanGivesUpWhereTheMasterChangesAllTheTime() {
+  @Test func scanFailsAfterTooManyMasterChanges() {
     var random = SeededGenerator(seed: 1)
     guard
       case .operation(var operation) = SessionOperation.parse(
@@ -355,7 +355,7 @@ import Testing
 
   /// Apps can write to the same keys: what they damage is no session, and nobody else's command
   /// fails.
-  @Test func aDamagedCountOfLoginsBeginsAnew() async throws {
+  @Test func corruptLoginCounterRestartsFromZero() async throws {
     try await withSessions { _, runner in
       try runner.run("LOGIN", "ann", "FAIL")
       let key = runner.keys.logins(on: try today(runner))
@@ -368,7 +368,7 @@ import Testing
     }
   }
 
-  @Test func damagedHashesEndNoCommand() async throws {
+  @Test func corruptSessionsFailNoCommand() async throws {
     try await withSessions({ $0.scanKeysPerSecond = 1_000_000 }) { _, runner in
       let good = try runner.create("x", "USER", "ann")
       let fields: [(String, String)] = [

@@ -205,7 +205,7 @@ import Testing
     }
   }
 
-  @Test func aLoginWithoutAMasterTakesNoPlace() async throws {
+  @Test func loginThatFailsWithoutMasterDoesNotCountTowardLimit() async throws {
     try await atEachStep { step, own, other in
       let login = ["REGENERATE", text(try own.create("a")), "USER", "u", "LIMIT", "1", "REJECT"]
       guard let reply = try Self.run(own, login, before: step, { own.hasNoMaster = true }) else {
@@ -217,7 +217,7 @@ import Testing
     }
   }
 
-  @Test func logoutsThatSpareASessionByTwoIDsLeaveIt() async throws {
+  @Test func sessionSparedUnderOldAndNewIDSurvivesConcurrentLogouts() async throws {
     try await atEachStep { step, own, other in
       var id = text(try own.create("a", "USER", "u"))
       let reply = try Self.run(own, ["LOGOUTALL", "u", "EXCEPT", id], before: step) {
@@ -232,7 +232,7 @@ import Testing
   }
 
   /// Earlier versions, and reads without a script, know only the field `epoch`.
-  @Test func aLogoutThatIsToldAgainLeavesTheSparedSessionsEpoch() async throws {
+  @Test func retriedLogoutKeepsSparedSessionEpoch() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("a", "USER", "u")
       runner.isConfirming = false
@@ -259,7 +259,7 @@ import Testing
     }
   }
 
-  @Test func aStreamOfWritesKeepsNoLoginOut() async throws {
+  @Test func continuousWritesDoNotStarveRegeneration() async throws {
     try await withSessions { rig, runner in
       let id = try runner.create("0")
       let new = Held<[UInt8]?>(nil)
@@ -286,7 +286,7 @@ import Testing
   // MARK: The daemon ends
 
   @Test(arguments: [[], ["USER", "v", "LIMIT", "1", "EVICT"]])
-  func aRegenerationThatIsCutShortLosesNoSessionThatAnIDLeadsTo(options: [String]) async throws {
+  func interruptedRegenerationLosesNoReachableSession(options: [String]) async throws {
     try await atEachStep { step, own, other in
       let id = text(try own.create("a", "USER", "u"))
       do {
@@ -307,7 +307,7 @@ import Testing
     "DESTROY ID", "LOGOUTALL u", "LOGOUTALL *", "KILL u HANDLE", "REGENERATE ID USER v LOGIN",
     "CREATE x USER u LIMIT 1 EVICT",
   ])
-  func aCommandWithoutAMasterTellsWhetherASessionHasEnded(line: String) async throws {
+  func neverReturnsNoMasterAfterRevokingSession(line: String) async throws {
     try await atEachStep { step, own, other in
       let made = try own.run("CREATE", "a", "USER", "u")
       let names = ["ID": text(try made.id), "HANDLE": made["handle"].text ?? ""]
@@ -350,7 +350,7 @@ import Testing
   }
 
   @Test(arguments: [0, 1, 2, 40], ["CREATE a", "REGENERATE ID LOGIN", "IMPORT KEY"])
-  func aLoginIsWholeAtTheNextMaster(lost: Int, line: String) async throws {
+  func loginCompletesAcrossFailoverAtAnyStep(lost: Int, line: String) async throws {
     for policy in [["1", "EVICT"], ["2", "REJECT"]] {
       try await atEachStep { step, own, other in
         let former = try own.run("CREATE", "b", "USER", "u")
@@ -377,7 +377,7 @@ import Testing
   }
 
   @Test(arguments: [0, 1, 2, 40], ["LOGOUTALL u EXCEPT KEPT", "KILL u HANDLE", "DESTROY ID"])
-  func aLogoutIsWholeAtTheNextMaster(lost: Int, line: String) async throws {
+  func logoutCompletesAcrossFailoverAtAnyStep(lost: Int, line: String) async throws {
     try await atEachStep { step, own, other in
       let (ended, kept) = (
         try own.run("CREATE", "a", "USER", "u"), try own.create("b", "USER", "u")

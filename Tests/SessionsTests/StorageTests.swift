@@ -48,7 +48,7 @@ import Testing
     }
   }
 
-  @Test func keysNeverMeet() {
+  @Test func keyNamesNeverCollide() {
     let keys = SessionKeys(prefix: "p:")
     let users = ["a", "a:sessions", ":epoch", "a:epoch:sessions", "\0"].map { bytes($0) }
     var all = [keys.active, keys.session(bytes("h")), keys.lock(bytes("h")), keys.layout]
@@ -62,7 +62,7 @@ import Testing
 }
 
 @Suite struct SealTests {
-  @Test func onlyTheOldIDOpens() throws {
+  @Test func onlyOldIDDecryptsSuccessor() throws {
     var random = SeededGenerator(seed: 3)
     let old = SessionID(random: &random)
     let new = SessionID(random: &random)
@@ -83,7 +83,7 @@ import Testing
 }
 
 @Suite struct CompressionTests {
-  @Test func everythingComesBack() throws {
+  @Test func compressionRoundTrips() throws {
     var random = SeededGenerator(seed: 11)
     for round in 0..<300 {
       let count = Int.random(in: 0...5000, using: &random)
@@ -109,7 +109,7 @@ import Testing
     #expect(try small.decompressed(atMost: 50_000) == data)
   }
 
-  @Test func noiseStaysRaw() {
+  @Test func incompressibleDataIsStoredRaw() {
     var random = SeededGenerator(seed: 12)
     let noise = (0..<4096).map { _ in UInt8.random(in: 0...255, using: &random) }
     #expect(StoredData(packing: noise, from: 1024).expandedBytes == nil)
@@ -156,7 +156,9 @@ import Testing
   ]
 
   @Test(arguments: table)
-  func fits(network: String, address: String, fits: Bool, text: String) throws {
+  func matchesAddressAgainstNetwork(network: String, address: String, fits: Bool, text: String)
+    throws
+  {
     let network = try #require(Network(bytes(network)))
     #expect(network.contains(try #require(Address(bytes(address)))) == fits)
     #expect(network.text == text)
@@ -168,10 +170,10 @@ import Testing
     "10.0.0", "010.0.0.1", "10.0.0.1\0", "fe80::1%eth0", "localhost", "::ffff:10.0.0.1/95",
     "10.0.0.0/0008", "1.2.3.4 ", String(repeating: "1", count: 100),
   ])
-  func isNone(text: String) { #expect(Network(bytes(text)) == nil) }
+  func rejectsInvalidNetwork(text: String) { #expect(Network(bytes(text)) == nil) }
 
   /// The script decides as the table does, and as the code here on random networks.
-  @Test func scriptsAgree() async throws {
+  @Test func luaAndSwiftMatchSameAddresses() async throws {
     let script = Script(
       "bound",
       Fragment.bound + "return bound({network = ARGV[1], bits = ARGV[2]}, ARGV[3]) and 1 or 0")
@@ -200,7 +202,7 @@ import Testing
 }
 
 @Suite struct RedisCallTests {
-  @Test("What was put into a call is what its frame says", arguments: [0, 1, 9, 10, 300])
+  @Test("A call's body round-trips through its encoded frame", arguments: [0, 1, 9, 10, 300])
   func roundTrip(keyCount: Int) {
     let keys = (0..<keyCount).map { bytes("key \($0)") }
     let body = RedisCall.Body.script(

@@ -38,7 +38,7 @@ import Testing
 
   /// An entry that has no business in this user's index neither counts nor ends anybody.
   @Test(arguments: ["REJECT", "EVICT"])
-  func aLimitIsAboutTheUsersOwnSessions(policy: String) async throws {
+  func limitIgnoresOtherUsersSessions(policy: String) async throws {
     try await withSessions({ $0.perUserMax = 2 }) { _, runner in
       let foreign = try runner.create("1", "USER", "v")
       let index = runner.keys.index(ofUser: bytes("u"))
@@ -112,7 +112,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func logoutAllHoldsAlsoForWhatTheIndexMissed(replaying: Bool) async throws {
+  func logoutAllRevokesUnindexedSessions(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in
       let ids = try (0..<3).map { try runner.create("\($0)", "USER", "u") }
       let missed = try runner.create("missed", "USER", "u")
@@ -203,7 +203,7 @@ import Testing
   }
 
   /// The master that heard of a logout is lost before any replica heard of it.
-  @Test func aRetryEndsWhatAFailoverBroughtBack() async throws {
+  @Test func retryRevokesSessionsRestoredByFailover() async throws {
     try await withSessions { rig, runner in
       let ids = try (0..<2).map { try runner.create("\($0)", "USER", "u") }
       let keys =

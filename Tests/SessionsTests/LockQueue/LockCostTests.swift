@@ -33,7 +33,7 @@ struct LockCostTests {
     }
   }
 
-  @Test func manyLocksHeldCostTheOthersNothing() throws {
+  @Test func lockCostIsIndependentOfNumberHeld() throws {
     var (few, many) = (Self.rig(holding: 0), Self.rig(holding: 5000))
     var (fewBest, manyBest) = (Duration.seconds(60), Duration.seconds(60))
     // By turns, and the best of each: the machine does other things as well.

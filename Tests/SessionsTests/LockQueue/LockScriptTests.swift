@@ -35,7 +35,7 @@ import Testing
     )
   }
 
-  @Test(arguments: [1, 2]) func takesFreesAndHandsOver(times: Int) async throws {
+  @Test(arguments: [1, 2]) func acquiresReleasesAndHandsOver(times: Int) async throws {
     try await withSessions { _, runner in
       let first = try change(runner, secret: "one", times: times)
       #expect(first.word == "OK" && first.token == bytes("one:\(first.number)"))
@@ -53,7 +53,7 @@ import Testing
 
   /// Else everybody would wait until its time is over, beside all else that goes wrong then. On a
   /// Redis of its own: others need theirs.
-  @Test func isFreedWhereMemoryIsFull() async throws {
+  @Test func releasesLockAtMaxmemory() async throws {
     try await Topology.with(
       TopologyOptions {
         $0.replicas = 0
@@ -70,7 +70,7 @@ import Testing
   }
 
   /// Its answer was lost, and with it its number.
-  @Test(arguments: [1, 2]) func freesByTheRandomPartAlone(times: Int) async throws {
+  @Test(arguments: [1, 2]) func releasesByTokenWithoutFencingNumber(times: Int) async throws {
     try await withSessions { _, runner in
       let first = try change(runner, secret: "one")
       #expect(try change(runner, freeing: bytes("one"), times: times).freed == 0)
@@ -80,7 +80,7 @@ import Testing
     }
   }
 
-  @Test func theNumberRisesAcrossALossOfAllData() async throws {
+  @Test func fencingNumberIncreasesAcrossDataLoss() async throws {
     try await withSessions { _, runner in
       let first = try change(runner, secret: "one")
       let keys = try runner.allKeys()
@@ -91,7 +91,7 @@ import Testing
     }
   }
 
-  @Test func holdsOnWithTheTokenAlone() async throws {
+  @Test func extendsOnlyWithFullToken() async throws {
     try await withSessions { _, runner in
       let lock = try change(runner, secret: "one", ttl: 5_000)
       let key = runner.keys.lock(bytes("a"))
@@ -107,7 +107,7 @@ import Testing
     }
   }
 
-  @Test func aWriteNeedsTheTokenThatHolds() async throws {
+  @Test func writeRequiresCurrentLockToken() async throws {
     try await withSessions { _, runner in
       let id = try runner.create("x")
       let key = runner.keys.lock(try runner.stored(id))
@@ -148,7 +148,7 @@ import Testing
   }
 
   /// The next master's clock may be behind.
-  @Test func theSessionKeepsItsLastNumber() async throws {
+  @Test func sessionStoresLastFencingNumber() async throws {
     try await withSessions { _, runner in
       try setFence(runner, "0")
       let ahead = try change(runner, secret: "one").number + 1_000_000_000
@@ -159,7 +159,7 @@ import Testing
     }
   }
 
-  @Test func aSessionOfAnotherTypeIsLockedAllTheSame() async throws {
+  @Test func locksSessionKeyOfWrongType() async throws {
     try await withSessions { _, runner in
       _ = try runner.redis(
         bytes("SET"), runner.keys.session(bytes("a")), bytes("x"), bytes("EX"), bytes(100))

@@ -33,7 +33,7 @@ import Testing
   }
 
   /// The checks see what they are there for.
-  @Test func twoHoldersAreSeen() {
+  @Test func checkerDetectsTwoHolders() {
     let simulation = Simulation(1)
     simulation.held[[1]] = (token: [1], until: 100, host: 0)
     #expect(simulation.problem(granting: [1], token: [2], number: 5, at: 50) != nil)

@@ -8,7 +8,7 @@ import Testing
 @Suite struct LockTableTests {
   private let lock = "SESSION.LOCK \(LockRig.id)"
 
-  @Test func oneHoldsItAndTheOthersAreToldForHowLong() {
+  @Test func busyErrorIncludesRemainingTTL() {
     var rig = LockRig()
     rig.send(1, lock + " TTL 500")
     #expect(rig.holds(1))
@@ -40,7 +40,7 @@ import Testing
     #expect(rig.order == [1, 1, 2, 2, 3, 3, 4, 4, 5])
   }
 
-  @Test func aWaitEnds() {
+  @Test func lockWaitTimesOut() {
     var rig = LockRig()
     rig.send(1, lock)
     rig.send(2, lock + " WAIT 300")
@@ -55,7 +55,7 @@ import Testing
   }
 
   /// A driver that lost its connection asks the next daemon; an error would be its user's.
-  @Test func whoWaitsWhenTheDaemonStopsIsSentToTheNextOne() {
+  @Test func shutdownSendsWaitersToNewProcess() {
     var rig = LockRig()
     rig.send(1, lock)
     rig.send(2, lock + " WAIT 5000")
@@ -68,7 +68,7 @@ import Testing
     #expect(rig.last(4) == "LOCKBUSY" && rig.answers[2] == nil && rig.answers[3] == nil)
   }
 
-  @Test func anotherHostsLockIsAskedForAfterPauses() {
+  @Test func pollsLockHeldByAnotherHost() {
     var other = LockRig(seed: 2)
     other.send(1, lock + " TTL 2000")
     var rig = LockRig()
@@ -107,7 +107,7 @@ import Testing
     #expect((1...8).contains { rig.holds($0) })
   }
 
-  @Test func whoWouldWaitForItsOwnLockIsToldAtOnce() throws {
+  @Test func waitingForOwnLockFailsImmediately() throws {
     var rig = LockRig()
     rig.send(1, lock + " TTL 9000 SCOPE CONNECTION")
     let token = try #require(rig.last(1))
@@ -132,7 +132,7 @@ import Testing
   }
 
   /// A pipeline of UNLOCK and LOCK.
-  @Test func whoIsFreeingItsOwnLockMayWaitForIt() throws {
+  @Test func clientMayWaitForLockThatItIsReleasing() throws {
     var rig = LockRig()
     rig.send(1, lock + " TTL 9000 SCOPE CONNECTION")
     let token = try #require(rig.last(1))
@@ -158,7 +158,7 @@ import Testing
     #expect(rig.table.entries.isEmpty)
   }
 
-  @Test func withoutAVerifiedMasterNobodyIsGivenAny() {
+  @Test func grantsNoLockWithoutVerifiedMaster() {
     var rig = LockRig(isVerified: false)
     rig.send(1, lock)
     #expect(rig.last(1) == "NOMASTER" && rig.table.statistics.noMaster == 1)
@@ -199,7 +199,7 @@ import Testing
     #expect(rig.holds(2))
   }
 
-  @Test func whoIsGoneBeforeTheAnswerHoldsNothing() {
+  @Test func releasesLockGrantedAfterDisconnect() {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock)
@@ -210,7 +210,7 @@ import Testing
     #expect(rig.model.given.values.first?.count == 2)
   }
 
-  @Test func whoHasWaitedLongEnoughIsToldSoAndHoldsNothing() {
+  @Test func releasesLockGrantedAfterWaitTimeout() {
     var other = LockRig(seed: 2)
     other.send(1, lock + " TTL 50")
     var rig = LockRig()
@@ -236,7 +236,7 @@ import Testing
     #expect(rig.holds(1) && rig.last(2) == "LOCKBUSY")
   }
 
-  @Test func aLostAnswerIsAskedForAgainWithTheSameToken() {
+  @Test func retriesLostReplyWithSameToken() {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock + " WAIT 5000")
@@ -249,7 +249,7 @@ import Testing
   }
 
   /// Else it would be held by nobody until its time is over, which may be an hour.
-  @Test(arguments: [false, true]) func aLockThatNobodyWasToldOfIsFreed(isWaiting: Bool) {
+  @Test(arguments: [false, true]) func uncertainGrantLeavesNoOrphanedLock(isWaiting: Bool) {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock + " TTL 3600000" + (isWaiting ? " WAIT 60000" : ""))
@@ -263,7 +263,7 @@ import Testing
   }
 
   /// A call that was under way is sent again to the next master, which may be given up.
-  @Test func whatAnUnverifiedMasterGivesIsNobodys() {
+  @Test func withholdsGrantFromUnverifiedMaster() {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock + " WAIT 5000")
@@ -285,7 +285,7 @@ import Testing
     #expect(rig.holds(2))
   }
 
-  @Test func aDeadProcessFreesWhatItHasExtendedByTheSessionsNewID() throws {
+  @Test func processExitReleasesLockExtendedUnderNewID() throws {
     var rig = LockRig()
     rig.send(1, process: 50, lock + " TTL 1000")
     let token = try #require(rig.last(1))
@@ -305,7 +305,7 @@ import Testing
   }
 
   @Test(arguments: ["OOM command not allowed", "NOPERM no", "MISCONF x"])
-  func whatRedisRefusesIsSaid(_ text: String) {
+  func passesRedisErrorsThrough(_ text: String) {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock + " WAIT 5000")
@@ -314,7 +314,7 @@ import Testing
     #expect(rig.table.waiterCount == 0)
   }
 
-  @Test func aReleaseOfTheDeadIsTriedUntilItsTimeIsOver() {
+  @Test func retriesReleaseOfDeadProcessLock() {
     var rig = LockRig()
     rig.send(1, process: 50, lock + " TTL 3000")
     rig.isKeeping = true
@@ -396,7 +396,7 @@ import Testing
   }
 
   /// While the daemon restarted, another connection may have freed it.
-  @Test(arguments: [false, true]) func aLockOfBeforeARestartIsAskedFor(isStillHeld: Bool) {
+  @Test(arguments: [false, true]) func lockFromBeforeRestartIsVerifiedInRedis(isStillHeld: Bool) {
     var former = LockRig()
     former.send(1, "SESSION.LOCK \(LockRig.id) TTL 30000")
     let lock = former.table.held(by: 1)[0]
@@ -408,7 +408,7 @@ import Testing
   }
 
   /// A process that has ended has left its connection to a child.
-  @Test func whatAChildTakesIsItsConnections() {
+  @Test func lockOnInheritedConnectionHasConnectionScope() {
     var rig = LockRig()
     var client = LockClient(connection: 1, position: 0, process: 50)
     client.isInherited = true
@@ -425,7 +425,7 @@ import Testing
     #expect(rig.holds(3))
   }
 
-  @Test func aDriversLockThatIsAnothersByNowIsLeftAlone() {
+  @Test func doesNotReleaseDriverLockWithNewOwner() {
     var rig = LockRig()
     let name = LockName(Array("S_LOCK".utf8), database: 0)
     rig.model.values[name.key] = .init(token: [6], expiryMilliseconds: rig.now + 30_000)
@@ -445,7 +445,7 @@ import Testing
     #expect(rig.table.entries.isEmpty)
   }
 
-  @Test func whoDoesNotWaitIsAnsweredAsTheDaemonStops() {
+  @Test func nonWaitingRequestCompletesDuringShutdown() {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock)
@@ -454,7 +454,7 @@ import Testing
     #expect(rig.holds(1))
   }
 
-  @Test func theOperatorSeesWhoHoldsItButNotWhat() {
+  @Test func listsHolderWithHandleInsteadOfSessionID() {
     var rig = LockRig()
     rig.send(1, lock)
     rig.send(2, lock + " WAIT 1000")
@@ -477,7 +477,7 @@ import Testing
     rig.table.views(nowMilliseconds: rig.now).map(\.ttlMilliseconds)
   }
 
-  @Test func aLockOfUnknownTimeIsListedWithoutOne() throws {
+  @Test func listsUnknownTTLAsNull() throws {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock)
@@ -500,7 +500,7 @@ import Testing
 
   /// Redis counts from when it was asked. With `durability.mode: replicated` the answer may come
   /// ten seconds later, as the lock ends.
-  @Test func aLockThatIsNearlyOverIsAskedForAgain() {
+  @Test func reacquiresLockGrantedNearExpiry() {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock + " TTL 10000 WAIT 15000")
@@ -513,7 +513,7 @@ import Testing
   }
 
   /// A request beside a login comes with the old id: it is not to wait for what it never gets.
-  @Test func anIDThatIsOverIsRefusedAtOnce() throws {
+  @Test func replacedIDIsRefusedImmediately() throws {
     var rig = LockRig()
     rig.isKeeping = true
     rig.send(1, lock + " WAIT 5000")
@@ -530,7 +530,7 @@ import Testing
 
   /// Whatever Redis answers to a call, the table lives, and its times stay times.
   @Test(arguments: [Int64.min, .min + 1, -1, 0, 1, 1 << 53, .max - 1, .max])
-  func answersOfAnySizeEndNothing(_ number: Int64) throws {
+  func extremeNumbersInRepliesDoNotCrash(_ number: Int64) throws {
     for word in ["OK", "NONE"] {
       var rig = LockRig()
       rig.isKeeping = true
