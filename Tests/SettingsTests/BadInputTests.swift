@@ -228,7 +228,7 @@ struct BadInputTests {
   ]
 
   @Test(arguments: missing)
-  func messageOfWhole(_ case: Case) throws {
+  func reportsProblemsInCompleteFile(_ case: Case) throws {
     #expect(try problems(`case`.yaml) == `case`.expected)
   }
 

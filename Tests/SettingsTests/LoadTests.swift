@@ -166,7 +166,7 @@ struct LoadTests {
     #expect(settings.sentinel.tls == Settings.TLS())
   }
 
-  @Test func anEmptyCredentialIsAProblemOfItsOwn() throws {
+  @Test func emptyCredentialGetsSpecificError() throws {
     let folder = try TestDirectory()
     let path = try folder.write("redis-password", "\n")
     #expect(
@@ -195,7 +195,7 @@ struct LoadTests {
 }
 
 struct FileSetTests {
-  @Test func aChangeOfAnyFileIsAnotherState() throws {
+  @Test func detectsChangeToAnyFile() throws {
     let folder = try TestDirectory()
     let (first, second) = (try folder.write("a", "1"), try folder.write("b", "2"))
     let files = FileSet([first, second])
@@ -225,7 +225,7 @@ struct SecretFileTests {
     #expect(try SecretFile(try folder.write("s", text)).read() == secret)
   }
 
-  @Test func aChangedFileIsReadAnew() throws {
+  @Test func rereadsChangedFile() throws {
     let folder = try TestDirectory()
     let file = SecretFile(try folder.write("s", "first"))
     #expect(try file.read() == "first")

@@ -10,7 +10,7 @@ import Testing
 
 /// Rules of access, and what a reload may change.
 struct OperatorSettingsTests {
-  @Test func aRuleOfAllWords() throws {
+  @Test func parsesRuleWithEveryField() throws {
     let rule = try #require(
       AccessRule(
         "uid=www-data+33 gid=web allow=read+admin commands=eval keys=a:+b: databases=0+2 "
@@ -25,7 +25,7 @@ struct OperatorSettingsTests {
     "", "allow=read", "uid", "uid=", "uid=1 allow=everything", "uid=1 connections=0",
     "uid=1 connections=9223372036854775807",
     "uid=1 databases=x", "uid=1 namespaces=a{b", "uid=1 nonsense=1", "uid=1 bytes=1+2",
-  ]) func noRule(text: String) { #expect(AccessRule(text) == nil) }
+  ]) func rejectsInvalidRule(text: String) { #expect(AccessRule(text) == nil) }
 
   /// A client that no rule names is unrestricted, so a dropped name would fail open.
   @Test func aRuleKeepsEveryUserAndGroup() throws {
@@ -33,7 +33,7 @@ struct OperatorSettingsTests {
     #expect(rule.users == ["a", "b"] && rule.groups == ["c", "d"] && rule.kinds == [.read])
   }
 
-  @Test func whatIsSeldomMeantIsWarnedOf() throws {
+  @Test func warnsAboutLikelyMistakes() throws {
     #expect(Settings().warnings.isEmpty)
     let folder = try TestDirectory()
     let open = try folder.write("open", "secret", mode: 0o644)
@@ -90,7 +90,7 @@ struct OperatorSettingsTests {
     }
   }
 
-  @Test func whatDoesNothingIsWarnedOf() throws {
+  @Test func warnsAboutSettingsWithoutEffect() throws {
     let idle =
       "redis: {tls: {verify: full}}\nlocks: {scope: connection}\n"
       + "repairs: {ttlSeconds: 60, tombstoneSeconds: 60}\n"
@@ -105,7 +105,7 @@ struct OperatorSettingsTests {
   }
 
   /// Who may read a socket's file and not write it cannot connect.
-  @Test func aSocketThatOthersCannotWriteIsClosedToThem() {
+  @Test func worldReadableSocketGetsNoWarning() {
     var settings = Settings()
     settings.listen.mode = 0o664
     #expect(settings.warnings.isEmpty)
@@ -119,7 +119,7 @@ struct OperatorSettingsTests {
     #expect(text.contains("\nLimitNOFILE=\(Settings.unitFiles)\n"))
   }
 
-  @Test func aChangeIsPutToWorkWhereItCanBe() {
+  @Test func separatesLiveChangesFromThoseNeedingRestart() {
     var old = Settings()
     old.sentinel.master = "main"
     var new = old

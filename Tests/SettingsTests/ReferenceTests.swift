@@ -164,7 +164,7 @@ struct ReferenceTests {
     }
   }
 
-  @Test func everyKeyRefusesWhatDoesNotFit() {
+  @Test func everyKeyRejectsInvalidValue() {
     for key in KeyTable.all {
       var settings = Settings()
       #expect(key.assign(["a b c"], &settings) == 0, "\(key.path)")
@@ -185,7 +185,7 @@ struct ReferenceTests {
     ("", "", 0), ("a", "", 1), ("", "ab", 2), ("abc", "abc", 0), ("shard", "shards", 1),
     ("mastre", "master", 2), ("kitten", "sitting", 3),
   ])
-  func distance(left: String, right: String, expected: Int) {
+  func computesSymmetricEditDistance(left: String, right: String, expected: Int) {
     #expect(Nearest.distance(left, right) == expected)
     #expect(Nearest.distance(right, left) == expected)
   }
