@@ -38,7 +38,7 @@ private final class Pair {
   }
 
   /// The client finds the end, and connects again.
-  @Test func aConnectionOfWhichNothingIsKnownIsClosed() throws {
+  @Test func closesConnectionWithoutSavedState() throws {
     let (known, unknown) = (Pair(), Pair())
     let file = DescriptorStore.write([StoredConnection(descriptor: known.ends[0], state: .null)])
     let copy = unknown.copy()

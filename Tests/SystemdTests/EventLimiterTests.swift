@@ -5,7 +5,7 @@ import Testing
 
 /// One kind of event that is caused at will does not crowd out the others.
 struct EventLimiterTests {
-  @Test func aHundredOfAKindInTenSeconds() {
+  @Test func limitsEachKindTo100EventsPerTenSeconds() {
     var limiter = EventLimiter()
     let told = (0..<10_000).filter { place in
       limiter.admit(.bindingMismatch, nowMilliseconds: Int64(place % 10_000)) != nil
@@ -17,7 +17,7 @@ struct EventLimiterTests {
     #expect(limiter.admit(.bindingMismatch, nowMilliseconds: 10_001) == 0)
   }
 
-  @Test func fewAreNeverLeftOut() {
+  @Test func infrequentEventsAreNeverDropped() {
     var limiter = EventLimiter()
     for second in 0..<1000 {
       #expect(limiter.admit(.sentinelLost, nowMilliseconds: Int64(second) * 1000) == 0)

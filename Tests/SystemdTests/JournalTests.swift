@@ -46,7 +46,7 @@ struct JournalTests {
     #expect(report?.fields.map(\.1) == ["6"])
   }
 
-  @Test func lessGraveEventsAreIgnored() {
+  @Test func ignoresEventsBelowMinimumPriority() {
     let written = Written()
     let journal = Journal(minimumPriority: .warning, capacity: 10) { event in
       written.events.withLock { $0.append(event) }
@@ -84,7 +84,7 @@ struct JournalTests {
     ("a-b c", "A_B_C"), ("9LIVES", "LIVES"), ("", "FIELD"), ("é", "FIELD"),
     (String(repeating: "A", count: 70), String(repeating: "A", count: 64)),
   ])
-  func fieldNamesAreWhatTheJournalTakes(name: String, expected: String) {
+  func normalizesFieldNamesForJournald(name: String, expected: String) {
     #expect(JournalEvent.fieldName(name) == expected)
   }
 
@@ -100,7 +100,7 @@ struct JournalTests {
         == "12:00:00.000 WARN   a <0>b   [31m NODE=\"x y\" PORT=6379\n")
   }
 
-  @Test func oneObjectALineForPrograms() {
+  @Test func jsonFormatWritesOneObjectPerLine() {
     let event = JournalEvent(
       .started, "a \"b\"\n", priority: .warning, fields: [("NODE", "x\\y")])
     #expect(

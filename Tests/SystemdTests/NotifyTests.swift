@@ -13,7 +13,7 @@ import Testing
     #expect(Notify.watchdogMicroseconds == nil)
   }
 
-  @Test func theManagerHearsEachState() throws {
+  @Test func sendsEachStateToSystemd() throws {
     let descriptor = socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue), 0)
     try #require(descriptor >= 0)
     defer { close(descriptor) }

@@ -22,7 +22,7 @@ struct SocketActivationTests {
     return descriptor
   }
 
-  @Test func aListeningStreamSocketIsTaken() throws {
+  @Test func acceptsListeningStreamSocket() throws {
     let descriptor = try Self.unixSocket(SOCK_STREAM, isListening: true)
     defer { close(descriptor) }
     let socket = try SocketActivation.checked(descriptor: descriptor, name: "web")
@@ -30,7 +30,7 @@ struct SocketActivationTests {
     #expect(fcntl(descriptor, F_GETFD) & FD_CLOEXEC != 0)
   }
 
-  @Test func anythingElseIsRefused() throws {
+  @Test func rejectsOtherDescriptors() throws {
     let bound = try Self.unixSocket(SOCK_STREAM, isListening: false)
     let datagram = try Self.unixSocket(SOCK_DGRAM, isListening: false)
     let file = open("/dev/null", O_RDONLY)
@@ -43,7 +43,7 @@ struct SocketActivationTests {
     }
   }
 
-  @Test func startedOtherwiseThereAreNone() throws {
+  @Test func findsNoSocketsWithoutActivation() throws {
     let sockets = try SocketActivation.sockets()
     #expect(sockets.listeners.isEmpty && sockets.connections.isEmpty)
   }
