@@ -131,12 +131,7 @@ extension LockTable {
     // verified, as when the call was retried on a new one.
     guard let waiter, mayGrant(entry), !isOld else {
       entry.tasks.append(.release(nil, token: token, untilMilliseconds: max(expiry, now)))
-      guard let waiter else { return }
-      if waiter.deadlineMilliseconds > now {
-        requeue(&entry, waiter)
-      } else {
-        refuse(waiter, entry, now)
-      }
+      if let waiter { retryUnusableGrant(&entry, waiter, now) }
       return
     }
     statistics.granted += 1
@@ -153,6 +148,20 @@ extension LockTable {
       waiter.client,
       .fields([.init("token", .bulk(token)), .init("fencing", .integer(number))]))
     refuseImmediate(&entry, now)
+  }
+
+  /// No other client has the lock, so even an expired waiter must not get `LOCKBUSY`.
+  private mutating func retryUnusableGrant(_ entry: inout Entry, _ waiter: Waiter, _ now: Int64) {
+    guard waiter.deadlineMilliseconds <= now else { return requeue(&entry, waiter) }
+    guard mayGrant(entry) else { return refuse(waiter, entry, now) }
+    guard !waiter.hasHadExtraAttempt else {
+      statistics.noMaster += 1
+      let text = "\(ErrorWord.noMaster) Redis took more than half of the lock's TTL to grant it"
+      return answer(waiter.client, .error("\(text); try again later, or raise the TTL"))
+    }
+    var waiter = waiter
+    (waiter.isImmediate, waiter.hasHadExtraAttempt) = (true, true)
+    requeue(&entry, waiter)
   }
 
   /// The maximum pause before the next attempt to get a lock that another host holds. Most locks

@@ -44,6 +44,7 @@ extension LockTable {
     let wantsToWait: Bool
     var attemptsLeft: Int64
     var renewalMilliseconds: Int64 = 0
+    var hasHadExtraAttempt = false
   }
 
   /// An operation that runs before any waiter's attempt.

@@ -262,6 +262,22 @@ import Testing
     #expect(rig.holds(isWaiting ? 1 : 2) && !rig.holds(isWaiting ? 2 : 1))
   }
 
+  @Test(arguments: ["", " WAIT 100", " WAIT 14000"], [1, 2])
+  func aDelayedGrantDoesNotMakeAFreeLockBusy(options: String, delayCount: Int) {
+    var rig = LockRig()
+    rig.isKeeping = true
+    rig.send(1, lock + options)
+    for _ in 0..<delayCount {
+      rig.advance(15_000)
+      if let (ticket, call) = rig.kept.popLast() { rig.answer(ticket, call) }
+      rig.settle()
+    }
+    rig.answerKept()
+    #expect(delayCount == 1 ? rig.holds(1) : rig.last(1) == "NOMASTER")
+    rig.send(2, lock)
+    #expect(rig.holds(2) != rig.holds(1))
+  }
+
   /// A call that was under way is sent again to the next master, which may be given up.
   @Test func withholdsGrantFromUnverifiedMaster() {
     var rig = LockRig()
