@@ -70,7 +70,12 @@ struct ClusterScheduler {
       askVotersIfDue(index, followers, input, &probes)
       let isSilent = !view.shards[index].isServing || probes.identity(of: master) == nil
       // A master that is cut off from the other nodes still answers this host.
-      guard isSilent || master.isClusterDown || master.isFailed || master.isSuspected else {
+      let mayFailOver = isSilent || master.isClusterDown || master.isFailed || master.isSuspected
+      // Locks wait until a new master reports its first replica.
+      let awaitsReplica =
+        probes.identity(of: master)?.replicaCount == 0
+        && followers.contains { probes.identity(of: $0)?.isMaster == false }
+      guard mayFailOver || awaitsReplica else {
         troubledSince[index] = nil
         continue
       }
@@ -79,7 +84,8 @@ struct ClusterScheduler {
       let interval =
         input.now - since < Self.incidentMilliseconds
         ? Self.incidentProbeMilliseconds : Self.outageProbeMilliseconds
-      intervals += (followers + (isSilent ? [master] : [])).map { ($0.address, interval) }
+      let probed = (mayFailOver ? followers : []) + (isSilent || awaitsReplica ? [master] : [])
+      intervals += probed.map { ($0.address, interval) }
     }
     rotate(input, interval: troubledSince.isEmpty ? everyPoll : everyTick, &probes)
     for member in input.members.all {

@@ -25,6 +25,20 @@ struct ClusterTrackerTests {
     #expect(host.tracker.status.cluster?.shards.first?.slots.slotList == "0-5460")
   }
 
+  @Test func locksResumeSoonAfterANewMasterGetsItsReplica() {
+    let cluster = SimulatedCluster(replicasEach: 2)
+    let host = SimulatedHost(cluster, seeds: nil)
+    cluster.run(for: 2000)
+    cluster.gossipMilliseconds = 300..<301
+    cluster.set(0, .dead)
+    cluster.run(for: 1500)
+    cluster.promote(3)
+    cluster.run(for: 250)
+    #expect(host.route(0) == 3 && !host.view.shards[0].grantsLocks(minReplicas: 1))
+    cluster.run(for: 250)
+    #expect(host.view.shards[0].grantsLocks(minReplicas: 1))
+  }
+
   @Test func unassignedSlotsAreARisk() {
     #expect(startedHost().tracker.status.risk == nil)
     for node in cluster.nodes.indices {
