@@ -58,6 +58,7 @@ struct RevocationTests {
       let rig = try await RevocationRig(lab, daemon)
       let (regenerated, evicted) = (try await rig.create(), try await rig.create("USER ann"))
       try await rig.attach("php:1", to: "bob")
+      try await rig.attach("php:2", to: "cay")
       try await rig.direct("SAVE")
       let successor = try await rig.ask("SESSION.REGENERATE \(regenerated.id) GRACE 0")
       let login = try await rig.create("USER ann LIMIT 1 EVICT")
@@ -66,14 +67,14 @@ struct RevocationTests {
       try await Task.sleep(for: .milliseconds(2))
       try await rig.attach("php:1", to: "bob")
       if !isLost { try await rig.direct("SAVE") }
+      // The last logout is always lost, so its effect marks the end of the repetitions.
+      #expect(try await rig.revoke("SESSION.LOGOUTALL cay") == "confirmed")
       await lab.initialMaster.kill()
       try await lab.initialMaster.restart()
       try await daemon.waitForLog("Redis restarted")
       for session in [regenerated, evicted] { #expect(try await !rig.isLive(session.id)) }
       let restarted = try await RevocationRig(lab, daemon)
-      try await eventually("the repeated logouts") {
-        try await restarted.direct("INFO commandstats").text?.contains("cmdstat_evalsha:") == true
-      }
+      try await eventually("the repeated logouts") { try await !restarted.exists("php:2") }
       try await eventually("the attached key") { try await restarted.exists("php:1") == !isLost }
       for id in [try #require(successor.elements?.first?.text), login.id] {
         #expect(try await rig.isLive(id) == !isLost)

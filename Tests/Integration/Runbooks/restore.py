@@ -156,8 +156,9 @@ def check(lab):
         expect("the sessions that the backup brings back", data.accepted(socket, omitting="adopted"),
                set(data.probes) - {"adopted", "encrypted"})
         lab.terminal.run(BACKUP.delete_plain_sessions, lab.app_host, socket=socket, db=data.database, prefix=PREFIX)
-        lab.terminal.repeat(BACKUP.log_out_everybody, lab.app_host, lambda output: "will survive" in output,
-                            socket=socket)
+        # A repetition finds no session, and exits with 1.
+        poll("a confirmed logout", lambda: lab.terminal.attempt(BACKUP.log_out_everybody, lab.app_host, socket=socket)[
+            1].endswith(("will survive a failover.\n", "No session found.\n")), 0.5, 45)
     for node in lab.nodes:
         expect("step 7", lab.terminal.run(BACKUP.let_in, lab.app_host, node=node.address), "OK\nOK\n")
 
