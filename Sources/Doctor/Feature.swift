@@ -17,7 +17,7 @@ package enum Feature: Sendable, CaseIterable {
   package static func recommended(for kind: DeploymentKind) -> [Feature] {
     switch kind {
     case .sentinel: allCases
-    case .cluster: allCases.filter { $0 != .repointing && $0 != .exactlyOnce }
+    case .cluster: allCases.filter { $0 != .repointing }
     case .single: []
     }
   }
@@ -64,7 +64,7 @@ package enum Feature: Sendable, CaseIterable {
       "EXISTS", [MasterTracker.maintenanceKey], pattern: "~\(MasterTracker.maintenanceKey)")
     switch (self, kind) {
     case (.durability, _): return Self.barrier(in: kind)
-    case (.exactlyOnce, _): return kind == .cluster ? [] : Self.stamping
+    case (.exactlyOnce, _): return Self.stamping(in: kind)
     case (_, .single), (.repointing, .cluster): return []
     case (.fastFailover, .sentinel):
       // A master's name cannot contain spaces.
@@ -82,13 +82,14 @@ package enum Feature: Sendable, CaseIterable {
     }
   }
 
-  private static var stamping: [Permission] {
-    let key = "holdfast:stamps"
+  private static func stamping(in kind: DeploymentKind) -> [Permission] {
+    let name = "holdfast:stamps"
+    let (key, pattern) = kind == .cluster ? ("\(name):{0}", "~\(name):*") : (name, "~\(name)")
     let keyed = [
       ("ZADD", ["invalid", "m"]), ("ZMSCORE", ["m"]), ("ZREMRANGEBYSCORE", ["invalid", "0"]),
       ("PEXPIRE", ["invalid"]),
     ]
-    return keyed.map { Permission($0, [key] + $1, pattern: "~\(key)") } + [
+    return keyed.map { Permission($0, [key] + $1, pattern: pattern) } + [
       Permission("EVAL_RO", ["return 1", "0"]), Permission("CLIENT REPLY", ["invalid"]),
     ]
   }

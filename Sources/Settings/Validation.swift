@@ -22,7 +22,6 @@ extension Reader {
     checkBounds(wrong)
     checkCommands()
     checkDurability()
-    checkExactlyOnce()
     checkHostLoss()
     checkAddressMap()
   }
@@ -49,11 +48,6 @@ extension Reader {
     if let repeated = announced.first(where: { !seen.insert($0).inserted }) {
       complain(about: key, "lists \(repeated) more than once; remove one of the entries")
     }
-  }
-
-  private mutating func checkExactlyOnce() {
-    guard settings.durability.exactlyOnce, settings.cluster.isEnabled else { return }
-    complain(about: "durability.exactlyOnce", "is not available on a cluster; set it to false")
   }
 
   /// Behind a fixed address, nothing says which replica a failover would promote.

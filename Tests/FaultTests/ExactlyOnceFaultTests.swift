@@ -55,6 +55,39 @@ import Testing
     }
   }
 
+  @Test func aClusterKeepsHeldWritesAndHidesItsStamps() async throws {
+    try await ClusterRig.with(arguments: setting("pool.shards=1")) { rig in
+      let shard = try #require(rig.shards.first { $0.owns(HashSlot(key: "n".utf8)) })
+      let app = try await rig.daemon.connect()
+      for shard in rig.shards {
+        try await eventually("a writer") { try await shard.master.query(["DBSIZE"]) != .integer(0) }
+      }
+      #expect(try await app.command("RANDOMKEY") == .null)
+      #expect(try await Self.increment(app, form: 0) == .integer(1))
+      #expect(try await app.command("LPUSH", "n", "a").errorWord == "WRONGTYPE")
+      #expect(try await app.command("DBSIZE") == .integer(1))
+      #expect(try await app.command("KEYS", "*") == .array([.text("n")]))
+
+      for replica in shard.replicas { replica.freeze() }
+      let writes = (0..<3).map { form in
+        Task { try await Self.increment(rig.daemon.connect(), form: form) }
+      }
+      try await eventually("the writes") { try await shard.master.query(["GET", "n"]).text == "4" }
+      await shard.master.kill()
+      for replica in shard.replicas { replica.thaw() }
+      var replies: [RESPValue] = []
+      for write in writes { replies.append(try await write.value) }
+      #expect(replies.compactMap(\.integerValue).sorted() == [2, 3, 4], "\(replies)")
+      #expect(try await app.command("GET", "n").text == "4")
+
+      let other = try #require(rig.shards.first { $0.master !== shard.master })
+      try await app.command("RPUSH", other.key("jobs"), "a")
+      _ = try await other.master.query(["CONFIG", "SET", "maxmemory", "1"])
+      #expect(try await app.command("LPOP", other.key("jobs")) == .text("a"))
+      #expect(try await app.command("INCR", other.key("n")).errorWord == "OOM")
+    }
+  }
+
   @Test func stampsAreHiddenAndDoNotBlockPopsAtMaxmemory() async throws {
     try await withLab { lab, daemon in
       let redis = try await LabClient.connect(lab.masterAgreed(with: daemon).endpoint)

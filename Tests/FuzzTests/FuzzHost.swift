@@ -277,7 +277,7 @@ extension ProxyConfiguration {
     durability =
       random.chance(20)
       ? .replicated(random.chance(50) ? .all : .count(1), timeoutMilliseconds: 50) : .async
-    isExactlyOnce = !isCluster && linksPerGroup > 1
+    isExactlyOnce = linksPerGroup > 1
     pendingRevocationsMax = random.pick([2, 10_000])
     keysMax = random.pick([1, 10_000])
     areKeyspaceEventsOpen = random.chance(50)

@@ -75,8 +75,10 @@ final class ClusterRouter: WorkerComponent {
     for upstream in router.upstreams {
       let owner = map.owner(upstream.id.index)
       upstream.ownsKeys = owner != nil || map.owners.isEmpty && upstream.id == .primary
+      let slots = owner.map { [$0.lastSlot, $0.firstSlot] } ?? []
+      upstream.stampState.keys = Set(slots).sorted(by: >).map(StampKey.init)
       if owner == nil, upstream.held.barrier.isImporting { continue }
-      upstream.held.useBarrierKeys(in: owner.map { [$0.lastSlot, $0.firstSlot] } ?? [])
+      upstream.held.useBarrierKeys(in: slots)
     }
     return true
   }

@@ -39,20 +39,16 @@ extension DedicatedCommands {
       if case .rejected = result { discard(client, link) }
       return result
     case .pinnedOnly(.exec) where client.pinned.isWriting && client.durability.isReplicated:
-      let isRestartable = client.pinned.mayPostpone(at: client.order.issued)
-      client.pinned.queuedCommands?.needsStamp = isRestartable
+      let needsStamp = client.isStamped && client.pinned.mayPostpone(at: client.order.issued)
+      client.pinned.queuedCommands?.needsStamp = needsStamp
       if client.pinned.queuedCommands?.attempt?.stamp != nil {
         upstream.meter.judgedWrite(isResolved: true)
       }
-      upstream.noteWrite(client)
-      client.pinned.sentEnd()
-      upstream.send(client, frame, .transactionEnd, on: link)
+      sendEnd(frame, of: client, on: link)
       // While its reply is held, a later command would keep the transaction from restarting.
       return .doneBefore(.settle)
     case .pinnedOnly(.exec), .pinnedOnly(.discard):
-      if client.pinned.isWriting { upstream.noteWrite(client) }
-      client.pinned.sentEnd()
-      upstream.send(client, frame, .transactionEnd, on: link)
+      sendEnd(frame, of: client, on: link)
       return .done
     case .pass, .local, .session, .pinned, .pinnedOnly, .refused, .forbidden: break
     }
@@ -63,6 +59,12 @@ extension DedicatedCommands {
     if let result = handleUnqueueable(client, index, arguments) { return result }
     upstream.withRewrites(index, arguments, frame) { upstream.send(client, $0, .client, on: link) }
     return .done
+  }
+
+  private func sendEnd(_ frame: UnsafeRawBufferPointer, of client: Client, on link: Link) {
+    if client.pinned.isWriting { link.upstream.noteWrite(client) }
+    client.pinned.sentEnd()
+    link.upstream.send(client, frame, .transactionEnd, on: link)
   }
 
   /// Restarts a transaction with the commands whose replies the client already has.

@@ -80,11 +80,13 @@ extension DedicatedCommands {
     let upstream = route(client)
     let isWatched = client.pinned.rejected.watch != nil
     // A null reply makes the app repeat the transaction, which a rollback could bring back.
-    let finding =
+    var finding =
       isWatched && upstream.view.isProvisional ? nil : upstream.stamps.finding(of: attempt)
     if finding == nil, !upstream.view.isHopeless, !context.hasTimedOut(client) {
       return .wait(.master)
     }
+    // The app's repetition would follow a redirect to a shard that has imported the first run.
+    if isWatched, finding == .absent, configuration.cluster != nil { finding = .unknown }
     switch attempt.verdict(
       finding ?? .unknown, publishes: commands.all.contains(where: reader.publishes))
     {

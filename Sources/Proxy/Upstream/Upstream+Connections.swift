@@ -150,7 +150,7 @@ extension Upstream {
   ) -> Result {
     if stampState.hasRegistered, let index, reader.hiddenStamps.applies(to: index),
       context.hasFittingArity(index, arguments),
-      let rewritten = HiddenStamps.rewritten(table[index].name, arguments)
+      let rewritten = HiddenStamps.rewritten(table[index].name, arguments, hiding: stampState.keys)
     {
       return rewritten.withUnsafeBytes(body)
     }

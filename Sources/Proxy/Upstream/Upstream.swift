@@ -72,7 +72,10 @@ final class Upstream: WorkerComponent {
     self.context = context
     pool = LinkPool(upstream: id, table: context.links)
     held = HeldReplies(context.configuration)
-    if context.configuration.cluster != nil { held.useBarrierKeys(in: []) }
+    if context.configuration.cluster != nil {
+      held.useBarrierKeys(in: [])
+      stampState.keys = []
+    }
   }
 
   var retries: Retries { Retries(upstream: self) }
@@ -258,6 +261,7 @@ final class Upstream: WorkerComponent {
 
   /// Times out, opens and reauthenticates connections.
   func tickConnections() {
+    stamps.repeatLookups()
     retries.resolveAttempts()
     for link in pool.all {
       checkTimeouts(link)

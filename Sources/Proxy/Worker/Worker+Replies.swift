@@ -15,7 +15,7 @@ extension Worker {
     var offset = start
     var wire = link.wire
     while link.id == id {
-      if wire?.envelope == nil { wire = nil }
+      if wire?.hasEnvelopes != true { wire = nil }
       if let wire, !link.isDiscarding {
         offset = upstream.envelopes.readLines(link, wire, bytes, from: offset)
         guard link.id == id else { break }
@@ -66,7 +66,7 @@ extension Worker {
   ) {
     switch link.phase {
     case .ready:
-      if let wire = link.wire, wire.envelope != nil, !frame.isPush {
+      if let wire = link.wire, wire.hasEnvelopes, !frame.isPush {
         return unwrap(link, wire, frame, reply)
       }
       if link.isDiscarding { deliverTooLarge(link) } else { deliver(link, upstream, frame, reply) }
@@ -80,12 +80,13 @@ extension Worker {
   @inline(never) private func unwrap(
     _ link: Link, _ wire: Envelopes.Wire, _ frame: Frame, _ reply: UnsafeRawBufferPointer
   ) {
-    link.upstream.envelopes.receive(reply, link, wire) {
-      if link.isDiscarding {
-        deliverTooLarge(link)
-      } else {
-        deliver(link, link.upstream, frame, $0)
-      }
+    link.upstream.envelopes.receive(reply, link, wire) { unwrapped in
+      guard !link.isDiscarding else { return deliverTooLarge(link) }
+      // An error inside `EXEC`'s reply needs a frame that says so.
+      var scanner = ReplyScanner(limits: configuration.replyLimits)
+      let error =
+        unwrapped.first == UInt8(ascii: "-") ? try? scanner.next(in: unwrapped, from: 0) : nil
+      deliver(link, link.upstream, error ?? frame, unwrapped)
     }
   }
 

@@ -49,12 +49,7 @@ struct ClusterCommandTests {
     let app = try await rig.connect()
     let keys = try (0..<40).flatMap { try rig.keys("all:\($0)") }.sorted()
     #expect(try await app.pipeline(keys.map { "SET \($0) v" }).allSatisfy { $0 == .okay })
-    let size = try #require(try await app.ask("DBSIZE").integerValue)
-    #expect((keys.count...keys.count + rig.shards.count).contains(Int(size)))
-    withKnownIssue("DBSIZE counts the key of each shard's durability barrier", isIntermittent: true)
-    {
-      #expect(size == Int64(keys.count))
-    }
+    try await app.expect("DBSIZE", .integer(Int64(keys.count)))
     #expect(try await app.elements("KEYS *all:*").compactMap(\.text).sorted() == keys)
 
     var scanned: Set<String> = []

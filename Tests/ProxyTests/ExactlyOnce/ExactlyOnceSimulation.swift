@@ -2,12 +2,13 @@
 import Failover
 import Proxy
 import ProxyTestKit
+import RESP
 
 /// Apps append unique tokens to one key, while Redis executes and replies in random fragments. Each
 /// reply gives its token's position, so the final value shows any duplicate, loss or wrong reply.
 final class ExactlyOnceSimulation {
   enum Fault: CaseIterable {
-    /// The master dies after sending its replies, as the envelope's lead makes it do.
+    /// The master dies after sending its replies, as the silent write makes it do.
     case crash
     case crashWithLostReplies, twoCrashes, rollback
     /// Redis can still execute what the connection has received.
@@ -21,7 +22,10 @@ final class ExactlyOnceSimulation {
     var replies: [String] = []
   }
 
+  private static let slots = (0..<HashSlot.count).reduce(into: SlotMap()) { $0[$1] = 0 }
+
   let rig: Rig
+  private let isCluster: Bool
   var retriesBlindly = false
   private var masters = [JournaledMaster(number: 0)]
   private var master: JournaledMaster
@@ -29,12 +33,16 @@ final class ExactlyOnceSimulation {
   private var random: SimulationRandom
   private var tokenCount = 0
 
-  init(seed: UInt64, isExactlyOnce: Bool = true) {
+  init(seed: UInt64, isCluster: Bool, isExactlyOnce: Bool = true) {
+    self.isCluster = isCluster
     (random, master) = (SimulationRandom(state: seed), masters[0])
-    rig = Rig.serving(master.server) {
+    rig = Rig {
+      if isCluster { $0.cluster = ClusterOptions(foldsDatabases: false) }
       $0.durability = .replicated(.count(1), timeoutMilliseconds: 15_000)
       ($0.isExactlyOnce, $0.sparesMax) = (isExactlyOnce, 3)
     }
+    announceMaster(isProvisional: false)
+    rig.pump()
     apps = (0..<5).map { _ in App(client: rig.connect()) }
   }
 
@@ -123,15 +131,33 @@ final class ExactlyOnceSimulation {
     master = JournaledMaster(number: masters.count, data: data ?? random.pick(master.replicaStates))
     master.deniesStamps = retriesBlindly
     masters.append(master)
-    rig.serve(master.server, isPumping: false)
-    if isProvisional { rig.announce(.serving(isProvisional: true)) }
+    announceMaster(isProvisional: isProvisional)
+  }
+
+  private func announceMaster(isProvisional: Bool) {
+    guard isCluster else {
+      rig.serve(master.server, isPumping: false)
+      if isProvisional { rig.announce(.serving(isProvisional: true)) }
+      return
+    }
+    rig.masters[master.server.port] = master.server
+    let shard = MasterView(
+      generation: UInt64(masters.count),
+      address: NodeAddress(host: "127.0.0.1", port: master.server.port),
+      runID: master.server.runID, state: .serving(isProvisional: false), replicaCount: 2,
+      heardMilliseconds: rig.now)
+    rig.worker.clusterChanged(
+      ClusterView(shards: [shard], slots: Self.slots), nowMilliseconds: rig.now)
   }
 
   // MARK: The oracle
 
-  /// Without the errors of the apps' deliberately malformed commands.
+  /// Without the errors of deliberately malformed commands and of a cluster's watched transactions.
   var errors: [String] {
-    apps.flatMap(\.replies).filter { $0.hasPrefix("-") && !$0.hasPrefix("-ERR wrong") }
+    apps.flatMap { app in
+      app.replies.indices.filter { !(isCluster && $0 >= 3 && app.commands[$0 - 3] == "WATCH log") }
+        .map { app.replies[$0] }
+    }.filter { $0.hasPrefix("-") && !$0.hasPrefix("-ERR wrong") }
   }
 
   var violations: [String] {

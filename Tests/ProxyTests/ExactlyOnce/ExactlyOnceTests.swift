@@ -10,30 +10,32 @@ import Testing
     TestRun.seeds(1...(TestRun.isFull ? 60 : 20), exploring: 2000)
   }
 
-  @Test func aCrashCausesNoError() {
+  @Test(arguments: [false, true]) func aCrashCausesNoError(isCluster: Bool) {
     for seed in Self.seeds {
-      let simulation = ExactlyOnceSimulation(seed: seed)
+      let simulation = ExactlyOnceSimulation(seed: seed, isCluster: isCluster)
       simulation.run([.crash], rounds: 3)
       #expect(simulation.violations + simulation.errors == [], "seed \(seed)")
     }
   }
 
-  @Test(arguments: [true, false]) func noFaultCausesADuplicateOrAWrongReply(isExactlyOnce: Bool) {
+  @Test(arguments: [false, true], [true, false])
+  func noFaultCausesADuplicateOrAWrongReply(isCluster: Bool, isExactlyOnce: Bool) {
     for seed in Self.seeds {
-      let simulation = ExactlyOnceSimulation(seed: seed, isExactlyOnce: isExactlyOnce)
+      let simulation = ExactlyOnceSimulation(
+        seed: seed, isCluster: isCluster, isExactlyOnce: isExactlyOnce)
       simulation.run(ExactlyOnceSimulation.Fault.allCases, rounds: 4)
       #expect(simulation.violations + simulation.rig.worker.miscounts == [], "seed \(seed)")
     }
   }
 
-  @Test func withoutStampsACrashLeavesWritesUncertain() {
-    let simulation = ExactlyOnceSimulation(seed: 1, isExactlyOnce: false)
+  @Test(arguments: [false, true]) func withoutStampsACrashLeavesWritesUncertain(isCluster: Bool) {
+    let simulation = ExactlyOnceSimulation(seed: 1, isCluster: isCluster, isExactlyOnce: false)
     simulation.run([.crash], rounds: 5)
     #expect(simulation.errors.contains { $0.hasPrefix("-UNCERTAIN") })
   }
 
-  @Test func theOracleDetectsBlindRetries() {
-    let simulation = ExactlyOnceSimulation(seed: 1)
+  @Test(arguments: [false, true]) func theOracleDetectsBlindRetries(isCluster: Bool) {
+    let simulation = ExactlyOnceSimulation(seed: 1, isCluster: isCluster)
     simulation.retriesBlindly = true
     simulation.run([.crash], rounds: 10)
     #expect(simulation.violations.contains { $0.hasSuffix("ran twice") })
@@ -52,5 +54,33 @@ import Testing
     rig.serve(new.server)
     #expect(client.replies().last?.hasPrefix("-UNCERTAIN") == true)
     #expect(!new.server.store.executed.contains("PUBLISH c m"))
+  }
+
+  /// The old master migrates a key with the write, and its replica receives neither event.
+  @Test(
+    arguments: [
+      ["INCR {a}"], ["MULTI", "INCR {a}", "EXEC"], ["WATCH {a}", "MULTI", "INCR {a}", "EXEC"],
+    ],
+    [true, false])
+  func aWriteThatWasMigratedIsNotRepeated(commands: [String], isSlotClosed: Bool) {
+    let cluster = FakeCluster {
+      ($0.durability, $0.isExactlyOnce) = (.replicated(.count(1), timeoutMilliseconds: 1000), true)
+    }
+    let (rig, client, old) = (cluster.rig, cluster.rig.connect(), cluster.masters[2])
+    let replicated = old.store.values
+    old.isHoldingWaits = true
+    rig.push(client, Rig.bytes(commands))
+    rig.pump()
+    #expect(old.store.values[FakeConnection.stamps] != replicated[FakeConnection.stamps])
+    cluster.open(slotOf: "{a}", to: 0)
+    if isSlotClosed { cluster.close(slotOf: "{a}") } else { cluster.migrate("{a}") }
+    cluster.kill(2)
+    old.store.values = replicated
+    cluster.promote(2)
+    cluster.publish()
+    rig.advance(500, step: 50)
+    let replies = client.replies()
+    #expect(replies.last?.hasPrefix("-UNCERTAIN") == true, "\(replies)")
+    #expect(cluster.value(of: "{a}") == "1")
   }
 }

@@ -40,6 +40,11 @@ final class JournaledMaster: FakeCommands {
   }
 
   func execute(_ command: [String], on connection: FakeConnection) -> Bool {
+    // A cluster's barrier.
+    if command[0] == "EVAL" {
+      connection.outbox.writeInteger(1)
+      return true
+    }
     guard deniesStamps, command[0] == "ZMSCORE", command.count == 4 else { return false }
     connection.outbox.write(.array([.text("1"), .null]), connection.version)
     return true

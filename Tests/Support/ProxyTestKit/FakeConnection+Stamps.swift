@@ -6,9 +6,18 @@ extension FakeConnection {
   /// The database that stands in for the stamps' sorted set.
   package static let stamps = -1
 
+  /// Replaces a cluster's stamping script with the command that it runs.
+  static func withoutStampScript(_ command: [String]) -> [String] {
+    let isScript =
+      command.count == 6 && command[0] == "EVAL" && command[3].hasPrefix("holdfast:stamps")
+    return isScript ? ["ZADD"] + command[3...] : command
+  }
+
   /// Returns false for any other command.
   func executeForStamps(_ command: [String]) -> Bool {
-    guard command.dropFirst().first == "holdfast:stamps" || command == ["EVAL_RO", "return 1", "0"]
+    guard
+      command.dropFirst().first?.hasPrefix("holdfast:stamps") == true
+        || command == ["EVAL_RO", "return 1", "0"]
     else { return false }
     if command[0] == "ZADD" {
       master.store.values[Self.stamps, default: [:]][command[3]] = command[2]

@@ -42,7 +42,7 @@ package final class FakeConnection {
       count += 1
       let (isSkipped, length) = (skipsReply, outbox.count)
       skipsReply = false
-      take(command)
+      take(Self.withoutStampScript(command))
       if isSkipped { outbox = Array(outbox.prefix(length)) }
     }
     return count

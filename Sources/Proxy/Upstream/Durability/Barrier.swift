@@ -125,8 +125,8 @@ struct Barrier {
     let (name, payload) = (parts[parts.count - 2], parts[parts.count - 1])
     return name == channel || name.hasPrefix("__keyspace@0__:\(channel):")
       || name.hasPrefix("__keyevent@0__:") && payload.hasPrefix("\(channel):")
-      || name.hasPrefix("__keyspace@") && name.hasSuffix("__:\(Stamp.key)")
-      || name.hasPrefix("__keyevent@") && payload == Stamp.key
+      || name.hasPrefix("__keyspace@") && name.drop { $0 != ":" }.hasPrefix(":\(StampKey.prefix)")
+      || name.hasPrefix("__keyevent@") && payload.hasPrefix(StampKey.prefix)
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {

@@ -3,8 +3,9 @@ import RESP
 
 /// A transaction that carries a ``Stamp``, and the parser of the replies that it adds.
 ///
-/// On a shared link, it is `lead; MULTI; stamp; commands; EXEC`. The elements of `EXEC`'s reply
-/// then look like the commands' own replies. An app's transaction gets the stamp before its `EXEC`.
+/// On a shared link, it is `MULTI; stamp; commands; EXEC`, after ``StampKey/silentWrite``. The
+/// elements of `EXEC`'s reply then look like the commands' own replies. An app's transaction gets
+/// the stamp before its `EXEC`.
 /// Commands are numbered by ``InFlightQueue/answeredCount``.
 struct Envelope {
   enum Event: Equatable {
@@ -19,19 +20,15 @@ struct Envelope {
   }
 
   private enum Step: Equatable {
-    case lead(before: UInt64)
-    /// `CLIENT REPLY` was refused, so the lead has a reply.
-    case leadReply
+    case silentWrite(before: UInt64)
+    /// `CLIENT REPLY` was refused, so the silent write has a reply.
+    case silentWriteReply
     case multi, stampQueued
     case queued(UInt64)
     case header, stampResult, results, aborted
   }
 
-  /// A write without a reply. Redis flushes its sockets in the reverse order of their first output
-  /// (`networking.c`, `putClientInPendingWriteQueue`), so the replicas now come after this
-  /// connection, and a crash rarely loses the reply to a write that survives.
-  static let lead = [UInt8].command(["CLIENT", "REPLY", "SKIP"]) + Stamp.refresh
-  static let opening = lead + .command(["MULTI"])
+  static let opening = [UInt8].command(["MULTI"])
   static let closing = [UInt8].command(["EXEC"])
 
   let stamp: Stamp
@@ -45,23 +42,25 @@ struct Envelope {
 
   init(_ stamp: Stamp, around commands: Range<UInt64>) {
     (self.stamp, self.commands, isAppTransaction) = (stamp, commands, false)
-    step = .lead(before: commands.lowerBound)
+    step = .silentWrite(before: commands.lowerBound)
   }
 
   /// - Parameter multi: The number of `MULTI`, or nil if an earlier flush sent it.
   init(_ stamp: Stamp, multi: UInt64?, exec: UInt64) {
     (self.stamp, commands, isAppTransaction) = (stamp, exec..<exec + 1, true)
-    step = multi.map { .lead(before: $0) } ?? .stampQueued
+    step = multi.map { .silentWrite(before: $0) } ?? .stampQueued
   }
 
   var isAborted: Bool { step == .aborted }
 
   /// Whether the next line belongs to the envelope, rather than to the reply that is due.
   mutating func claimsLine(startingWith byte: UInt8, due: UInt64) -> Bool {
-    if case .lead(let command) = step, due == command, byte != UInt8(ascii: "-") { endLead() }
+    if case .silentWrite(let command) = step, due == command, byte != UInt8(ascii: "-") {
+      endSilentWrite()
+    }
     switch step {
-    case .lead(let command): return due == command
-    case .leadReply: return true
+    case .silentWrite(let command): return due == command
+    case .silentWriteReply: return true
     case .multi, .stampQueued, .queued, .header, .stampResult: return due == commands.lowerBound
     case .results, .aborted: return false
     }
@@ -71,12 +70,10 @@ struct Envelope {
     let (isError, isStatus) = (line.first == UInt8(ascii: "-"), line.first == UInt8(ascii: "+"))
     if isError, ServerReply.read(line, isScript: false) == .notMaster { isDemoted = true }
     switch step {
-    case .lead:
-      step = .leadReply
-      // If `MULTI` was refused instead, the commands have run outside a transaction.
-      let text = String(decoding: line, as: UTF8.self).lowercased()
-      return text.utf8.firstRange(of: "'multi'".utf8) == nil ? nil : .broken
-    case .leadReply: endLead()
+    case .silentWrite:
+      step = .silentWriteReply
+      return Self.refusesMulti(line) ? .broken : nil
+    case .silentWriteReply: endSilentWrite()
     case .multi:
       step = .stampQueued
       return isStatus ? nil : .broken
@@ -103,7 +100,12 @@ struct Envelope {
     return nil
   }
 
-  private mutating func endLead() { step = isAppTransaction ? .stampQueued : .multi }
+  /// Whether an error is about `MULTI`, so that the commands run outside a transaction.
+  static func refusesMulti(_ error: UnsafeRawBufferPointer) -> Bool {
+    String(decoding: error, as: UTF8.self).lowercased().utf8.firstRange(of: "'multi'".utf8) != nil
+  }
+
+  private mutating func endSilentWrite() { step = isAppTransaction ? .stampQueued : .multi }
 
   /// Removes the stamp's result, which is the last line, from the reply to an app's `EXEC`. Returns
   /// nil if the transaction was not executed.

@@ -33,6 +33,9 @@ extension Envelopes {
     _ reply: UnsafeRawBufferPointer, _ link: Link, _ wire: Wire,
     deliver: (UnsafeRawBufferPointer) -> Void
   ) {
+    if let stamp = wire.shardEnvelopes.stamp(of: link.queue.answeredCount) {
+      return receive(reply, with: stamp, link, wire, deliver: deliver)
+    }
     guard let envelope = wire.envelope, envelope.commands.contains(link.queue.answeredCount) else {
       return deliver(reply)
     }
@@ -57,7 +60,7 @@ extension Envelopes {
   private func handle(_ event: Envelope.Event, of envelope: Envelope, _ link: Link, _ wire: Wire) {
     let stamp = envelope.stamp
     if event != .aborted && event != .stampRefused(isTransient: true) || envelope.isDemoted {
-      upstream.stampState.registries[stamp.database]?.discard(writer: stamp.writer)
+      discardWriter(of: stamp)
     }
     switch event {
     case .stampFailed: stamp.isTrusted = false

@@ -6,11 +6,12 @@ import RESP
 /// Wraps a link's writes in envelopes as they are sent, and unwraps their replies. The link's queue
 /// holds only the original commands.
 ///
-/// No command is sent behind an unanswered envelope, so an aborted one can be retried in order.
+/// No command is sent behind an unanswered ``Envelope``, so an aborted one is retried in order.
 struct Envelopes: UpstreamComponent {
   /// One connection's state.
   final class Wire {
     var envelope: Envelope?
+    var shardEnvelopes = ShardEnvelopes()
     var plan = EnvelopePlan()
     /// How many of the replies behind an aborted envelope were dropped.
     var droppedCount = 0
@@ -23,8 +24,11 @@ struct Envelopes: UpstreamComponent {
     /// The start of an incomplete line of the envelope's replies.
     var line: [UInt8] = []
 
+    var hasEnvelopes: Bool { envelope != nil || !shardEnvelopes.isEmpty }
+
     func stamp(of command: UInt64) -> Stamp? {
-      envelope?.commands.contains(command) == true ? envelope?.stamp : nil
+      envelope?.commands.contains(command) == true
+        ? envelope?.stamp : shardEnvelopes.stamp(of: command)
     }
   }
 
@@ -51,6 +55,7 @@ struct Envelopes: UpstreamComponent {
 
   private func wrapWrites(_ link: Link, _ wire: Wire) {
     guard link.queue.mayHaveUnsentWrite else { return }
+    guard configuration.cluster == nil else { return wrapEachWrite(link, wire) }
     var (plan, first) = (EnvelopePlan(), UInt64?.none)
     reader.forEachUnsent(link.queue) { entry, number, unsentBytes, arguments in
       first = first ?? number
@@ -66,19 +71,20 @@ struct Envelopes: UpstreamComponent {
     let start = first + UInt64(plan.before.count)
     wire.envelope = Envelope(stamp, around: start..<start + UInt64(plan.inside.count))
     (wire.plan, wire.droppedCount) = (plan, 0)
-    take(plan.before.byteCount, from: link, adding: Envelope.opening + stamp.write, to: wire)
+    let opening = stamp.key.silentWrite + Envelope.opening + stamp.write
+    take(plan.before.byteCount, from: link, adding: opening, to: wire)
     take(plan.inside.byteCount, from: link, adding: Envelope.closing, to: wire)
     take(plan.behind.byteCount, from: link, adding: [], to: wire)
   }
 
-  private func role(of command: RequestArguments, in entry: InFlightEntry) -> EnvelopePlan.Role {
+  func role(of command: RequestArguments, in entry: InFlightEntry) -> EnvelopePlan.Role {
     if entry.kind == .barrier || entry.kind == .barrierMark { return .mayFollow }
     // A module's command may block, or behave differently in a transaction.
     guard entry.kind != .stamp, let index = table.find(command),
       case .pass = table.facts(index).route
     else { return .staysOutside }
     guard table.facts(index).isWrite, entry.kind.isAppCommand, let client = clients[entry.client],
-      client.durability.isReplicated
+      client.isStamped
     else { return .mayJoin }
     switch table.replayClass(of: index, arguments: command) {
     case .once, .settling: return .needsStamp
@@ -98,12 +104,12 @@ struct Envelopes: UpstreamComponent {
       link.queue.firstKind == .transactionBegin && link.queue.sentOffset == link.queue.firstOffset
     wire.envelope = Envelope(
       stamp, multi: isWhole ? link.queue.answeredCount : nil, exec: link.queue.countAtEnd - 1)
-    if isWhole { wire.output += Envelope.lead }
+    if isWhole { wire.output += stamp.key.silentWrite }
     take(link.queue.unsentBytes - exec.byteCount, from: link, adding: stamp.write, to: wire)
     take(exec.byteCount, from: link, adding: [], to: wire)
   }
 
-  private func take(_ byteCount: Int, from link: Link, adding bytes: [UInt8], to wire: Wire) {
+  func take(_ byteCount: Int, from link: Link, adding bytes: [UInt8], to wire: Wire) {
     _ = link.queue.takeUnsent(byteCount) {
       wire.output.append(contentsOf: $0)
       return $0.count
@@ -113,19 +119,28 @@ struct Envelopes: UpstreamComponent {
   }
 
   /// Returns nil if no writer is registered, or if the connection could not be killed later.
-  private func issueStamp(on link: Link) -> Stamp? {
+  func issueStamp(on link: Link) -> Stamp? {
     guard let runID = link.facts.runID, let clientID = link.facts.clientID else { return nil }
     let stamp = upstream.stampState.registries[link.prepared.database]?.issue(for: link.slot)
     stamp?.sender = (runID, clientID)
     return stamp
   }
 
+  func discardWriter(of stamp: Stamp) {
+    upstream.stampState.registries[stamp.database]?.discard(writer: stamp.writer)
+  }
+
   /// Returns the state of a connection that is being closed.
   func disconnect(_ link: Link) -> Wire? {
     upstream.stampState.connectionLost(link.id)
-    if let stamp = link.wire?.envelope?.stamp, link.queue.replyCount > 0 {
-      upstream.stampState.registries[stamp.database]?.retireCounter(of: link.slot)
+    if link.wire?.hasEnvelopes == true, link.queue.replyCount > 0 {
+      upstream.stampState.registries[link.prepared.database]?.retireCounter(of: link.slot)
     }
     return link.wire.take()
   }
+}
+
+extension Client {
+  /// A new master does not continue importing a slot, so a write after `ASKING` cannot be retried.
+  var isStamped: Bool { durability.isReplicated && !isAsking }
 }

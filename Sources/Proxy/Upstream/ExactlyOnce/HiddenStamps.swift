@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Replaces the commands that would reveal ``Stamp/key`` with read-only scripts that omit it.
+/// Replaces the commands that would reveal a ``StampKey`` with read-only scripts that omit it.
+/// Their arguments are the master's stamp keys, separated by spaces, and then the command.
 struct HiddenStamps {
   private static let scripts = [
-    "DBSIZE": "return r-redis.call('EXISTS',k)",
-    "SCAN": "for i=#r[2],1,-1 do if r[2][i]==k then table.remove(r[2],i) end end return r",
+    "DBSIZE":
+      "for k in ARGV[1]:gmatch('%S+') do if redis.pcall('EXISTS',k)==1 then r=r-1 end end return r",
+    "SCAN": "for i=#r[2],1,-1 do if r[2][i]:find(p) then table.remove(r[2],i) end end return r",
     "RANDOMKEY":
-      "for i=1,100 do if r~=k then return r end r=redis.call('RANDOMKEY') end return false",
+      "for i=1,100 do if not(r and r:find(p)) then return r end r=redis.call('RANDOMKEY') end",
   ].mapValues {
     Array(
-      ("local k,r='\(Stamp.key)',redis.pcall(unpack(ARGV)) "
+      ("local p,r='^\(StampKey.prefix)',redis.pcall(unpack(ARGV,2)) "
         + "if type(r)=='table' and r.err then return r end \($0)").utf8)
   }
 
@@ -22,20 +24,24 @@ struct HiddenStamps {
     index == size || index == scan || index == random
   }
 
-  static func rewritten(_ name: String, _ arguments: RequestArguments) -> [UInt8]? {
+  static func rewritten(_ name: String, _ arguments: RequestArguments, hiding keys: [StampKey])
+    -> [UInt8]?
+  {
     guard let script = scripts[name] else { return nil }
     var command: [UInt8] = []
-    command.writeCommand([Array("EVAL_RO".utf8), script, Array("0".utf8)] + arguments.copied)
+    let names = Array(keys.map(\.name).joined(separator: " ").utf8)
+    command.writeCommand(
+      [Array("EVAL_RO".utf8), script, Array("0".utf8), names] + arguments.copied)
     return command
   }
 
-  /// Returns the command that ``rewritten(_:_:)`` was given; nil for any other script.
+  /// Returns the command that ``rewritten(_:_:hiding:)`` was given; nil for any other script.
   static func original(of arguments: RequestArguments) -> [UInt8]? {
-    guard arguments.count > 3, arguments.matches(0, "EVAL_RO"),
-      scripts[String(decoding: arguments[3], as: UTF8.self).uppercased()] == Array(arguments[1])
+    guard arguments.count > 4, arguments.matches(0, "EVAL_RO"),
+      scripts[String(decoding: arguments[4], as: UTF8.self).uppercased()] == Array(arguments[1])
     else { return nil }
     var command: [UInt8] = []
-    command.writeCommand(Array(arguments.copied[3...]))
+    command.writeCommand(Array(arguments.copied[4...]))
     return command
   }
 }

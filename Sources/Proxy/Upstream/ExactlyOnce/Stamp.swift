@@ -4,14 +4,11 @@ import RESP
 /// A number that Redis stores atomically with some writes. Any later master has a prefix of this
 /// master's history, so its copy of the number shows whether it has those writes.
 ///
-/// All stamps of a database are scores in one sorted set, with a member for each connection.
+/// Stamps are scores in a ``StampKey``, with a member for each connection.
 final class Stamp {
   enum Finding { case absent, present, unknown }
 
-  static let key = "holdfast:stamps"
-  static let lifetimeMilliseconds: Int64 = 600_000
-  static let refresh = [UInt8].command(["PEXPIRE", key, "\(lifetimeMilliseconds)"])
-
+  let key: StampKey
   let database: Int
   /// The member that proves that ``counter`` was not deleted (see ``StampRegistry``).
   let writer: String
@@ -23,13 +20,16 @@ final class Stamp {
   var isTrusted = true
   /// A finding holds for one master only, because a rollback can bring the writes back.
   var lastFinding: (generation: UInt64, finding: Finding)?
+  /// The position of its latest lookup (see ``Stamps``).
+  var lookup: UInt64?
 
-  init(database: Int, writer: String, counter: String, number: Int64) {
+  init(key: StampKey, database: Int, writer: String, counter: String, number: Int64) {
+    self.key = key
     (self.database, self.writer, self.counter, self.number) = (database, writer, counter, number)
   }
 
-  var write: [UInt8] { .command(["ZADD", Self.key, "\(number)", counter]) }
-  var read: [UInt8] { .command(["ZMSCORE", Self.key, writer, counter]) }
+  var write: [UInt8] { key.add(counter, score: number) }
+  var read: [UInt8] { .command(["ZMSCORE", key.name, writer, counter]) }
 
   /// Interprets the reply to ``read``.
   func finding(in reply: RESPValue?) -> Finding {

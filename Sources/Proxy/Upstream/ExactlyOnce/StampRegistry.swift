@@ -10,21 +10,24 @@ import RESP
 struct StampRegistry {
   struct Writer {
     let id: String
+    let key: StampKey
     /// The last stamp. It starts at the time in microseconds, by which old members are pruned.
     var number: Int64
     /// How many connections of each link were lost with a stamp in flight.
     fileprivate var lossCounts: [Int: Int] = [:]
 
-    init(id: String, wallMicroseconds: Int64) { (self.id, number) = (id, wallMicroseconds) }
+    init(id: String, key: StampKey, wallMicroseconds: Int64) {
+      (self.id, self.key, number) = (id, key, wallMicroseconds)
+    }
 
-    var check: [UInt8] { .command(["ZMSCORE", Stamp.key, id]) }
+    var check: [UInt8] { .command(["ZMSCORE", key.name, id]) }
 
     /// Also fails if Redis refuses a command that stamps need later.
     var registration: [[UInt8]] {
-      let oldest = number - Stamp.lifetimeMilliseconds * 1000
+      let oldest = number - StampKey.lifetimeMilliseconds * 1000
       return [
-        .command(["MULTI"]), .command(["ZREMRANGEBYSCORE", Stamp.key, "-inf", "\(oldest)"]),
-        .command(["ZADD", Stamp.key, "\(number)", id]), Stamp.refresh, check,
+        .command(["MULTI"]), .command(["ZREMRANGEBYSCORE", key.name, "-inf", "\(oldest)"]),
+        key.add(id, score: number), key.refresh, check,
         .command(["EVAL_RO", "return 1", "0"]), .command(["EXEC"]),
       ]
     }
@@ -35,7 +38,7 @@ struct StampRegistry {
     case check(Writer)
   }
 
-  private static let rotationMilliseconds = Stamp.lifetimeMilliseconds / 5
+  private static let rotationMilliseconds = StampKey.lifetimeMilliseconds / 5
   private static let busyCheckMilliseconds: Int64 = 100
   private static let idleCheckMilliseconds: Int64 = 5000
 
@@ -77,7 +80,7 @@ struct StampRegistry {
     guard let writer = current else { return nil }
     isUsedSinceCheck = true
     return Stamp(
-      database: database, writer: writer.id,
+      key: writer.key, database: database, writer: writer.id,
       counter: "\(writer.id):\(link):\(writer.lossCounts[link] ?? 0)", number: writer.number)
   }
 

@@ -5,10 +5,13 @@ import RESP
 /// Registers writers on an upstream's master, and looks up stamps there.
 struct Stamps: UpstreamComponent {
   struct State {
+    /// Writers register in the first. A shard has two, because one's slot may be migrating.
+    var keys = [StampKey(slot: nil)]
     /// By database.
     var registries: [Int: StampRegistry] = [:]
     /// Whether any registration has succeeded, so that there is a key to hide.
     fileprivate(set) var hasRegistered = false
+    fileprivate var isLookupPostponed = false
     fileprivate var isRefusalLogged = false
     /// By the position of their entries.
     fileprivate var requests: [UInt64: Request] = [:]
@@ -33,6 +36,7 @@ struct Stamps: UpstreamComponent {
     var error: String?
 
     var stamp: Stamp? { if case .lookUp(let stamp) = purpose { stamp } else { nil } }
+    var redirect: Redirect? { error.flatMap { Redirect([UInt8].error($0)) } }
   }
 
   let upstream: Upstream
@@ -40,6 +44,7 @@ struct Stamps: UpstreamComponent {
   /// Keeps a writer registered in the link's database.
   func maintain(on link: Link) {
     guard configuration.isExactlyOnce, isUsable(link), !upstream.isFenced,
+      let key = upstream.stampState.keys.first,
       configuration.durability != .async || upstream.held.replicatedClients > 0
     else { return }
     let database = link.prepared.database
@@ -53,7 +58,7 @@ struct Stamps: UpstreamComponent {
     case .register:
       let id = (0..<2).map { _ in String(context.host.random.next(), radix: 36) }.joined()
       let writer = StampRegistry.Writer(
-        id: id, wallMicroseconds: context.host.wallClockMicroseconds())
+        id: id, key: key, wallMicroseconds: context.host.wallClockMicroseconds())
       send(writer.registration, .register(writer), on: link)
     }
   }
@@ -64,7 +69,7 @@ struct Stamps: UpstreamComponent {
     if let last = stamp.lastFinding, last.generation == upstream.view.generation {
       return last.finding
     }
-    guard !upstream.stampState.requests.values.contains(where: { $0.stamp === stamp }),
+    guard stamp.lookup.flatMap({ upstream.stampState.requests[$0] }) == nil,
       let link = upstream.pool.all.first(where: {
         isUsable($0) && $0.prepared.database == stamp.database
       })
@@ -76,7 +81,15 @@ struct Stamps: UpstreamComponent {
       commands.insert(.command(["CLIENT", "KILL", "ID", "\(sender.clientID)"]), at: 0)
     }
     send(commands, .lookUp(stamp), on: link)
+    stamp.lookup = upstream.stampState.lastPosition
     return nil
+  }
+
+  /// Repeats the lookups that were rejected because the cluster was down.
+  func repeatLookups() {
+    guard upstream.stampState.isLookupPostponed else { return }
+    upstream.stampState.isLookupPostponed = false
+    upstream.resumeRequests()
   }
 
   private func isUsable(_ link: Link) -> Bool {
@@ -105,12 +118,15 @@ struct Stamps: UpstreamComponent {
     case .register(let writer): finishRegistration(of: writer, request)
     case .check(let writer):
       upstream.stampState.registries[request.database]?.checked(at: now)
-      guard value.elements == [.null] else { return }
+      let hasMoved = request.redirect != nil && request.redirect != .clusterDown
+      guard hasMoved || value.elements == [.null] else { return }
       upstream.stampState.registries[request.database]?.discard(writer: writer.id)
     case .lookUp(let stamp):
+      if request.redirect == .clusterDown { return upstream.stampState.isLookupPostponed = true }
       let finding = request.error == nil ? stamp.finding(in: value) : .unknown
       stamp.lastFinding = (upstream.view.generation, finding)
-      upstream.resumeRequests()
+      // Resuming visits every write in doubt, so it waits for the end of a series of lookups.
+      if upstream.stampState.requests[due.position + 1]?.stamp == nil { upstream.resumeRequests() }
     }
   }
 
@@ -121,11 +137,13 @@ struct Stamps: UpstreamComponent {
       upstream.stampState.isRefusalLogged = false
       return
     }
-    let isTransient = [UInt8].error(error).withUnsafeBytes(ServerReply.isTransient)
+    if request.redirect != nil { upstream.stampState.keys.reverse() }
+    let isTransient =
+      request.redirect != nil || [UInt8].error(error).withUnsafeBytes(ServerReply.isTransient)
     upstream.stampState.registries[request.database]?.refused(isTransient: isTransient, at: now)
     guard !isTransient, !upstream.stampState.isRefusalLogged else { return }
     upstream.stampState.isRefusalLogged = true
     let text = "durability.exactlyOnce is suspended: \(error.prefix(200))"
-    context.note(.masterRefuses(text), about: Stamp.key)
+    context.note(.masterRefuses(text), about: StampKey.prefix)
   }
 }

@@ -44,7 +44,9 @@ struct ErrorHandler: UpstreamComponent {
           link, .rejected(rejection), reply, refusal: refusal, retryMilliseconds: now + pause)
     }
     switch ServerReply.read(reply, isScript: isScript) {
-    case .passThrough: return ServerReply.isOutOfMemory(reply) && endUncertainRetry(link, entry)
+    case .passThrough:
+      return (ServerReply.isOutOfMemory(reply) || redirectsUnrepeatableWrite(link, entry, reply))
+        && endUncertainRetry(link, entry)
     case .notMaster:
       upstream.report(link, .readOnly)
       return deferRejected(refusal: nil, pause: 50)
@@ -61,15 +63,32 @@ struct ErrorHandler: UpstreamComponent {
     }
   }
 
+  /// A stamp proves only that this shard lacks a write. The old master may have migrated the key,
+  /// with the write, to the shard that a redirect leads to.
+  private func redirectsUnrepeatableWrite(
+    _ link: Link, _ entry: InFlightEntry, _ reply: UnsafeRawBufferPointer
+  ) -> Bool {
+    guard configuration.cluster != nil,
+      clients[entry.client]?.deferred.hasUncertainAttempts == true,
+      Redirect(reply) != nil, let command = reader.first(of: link)
+    else { return false }
+    let facts = upstream.retryFacts(command, of: entry.client, entry.position, entry.kind)
+    return Replay.verdicts([facts], policy: configuration.replay) == [.uncertain]
+  }
+
   /// Answers `UNCERTAIN` to a rejected retry whose first attempt may have been executed. Returns
   /// false for any other command.
   private func endUncertainRetry(_ link: Link, _ entry: InFlightEntry) -> Bool {
-    guard link.isShared, entry.kind == .client, let client = clients[entry.client],
+    guard link.isShared, entry.kind.isAppCommand, let client = clients[entry.client],
       client.deferred.hasUncertainAttempt(at: entry.position + UInt64(entry.answered)),
       let due = link.queue.takeReply()
     else { return false }
     context.refund(due)
-    upstream.answerUncertain(client, due)
+    if let data = upstream.retries.attempt(of: due)?.data {
+      data.withUnsafeBytes { upstream.complete(client, due, $0) }
+    } else {
+      upstream.answerUncertain(client, due)
+    }
     return true
   }
 

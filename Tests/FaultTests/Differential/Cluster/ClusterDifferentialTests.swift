@@ -69,6 +69,16 @@ struct ClusterDifferentialTests {
       findings += try await compare(.administration, count: 10, on: pair, resharding: nil)
       report(findings)
     }
+    let stamping = setting(
+      "commands.allow=SCRIPT|FLUSH", "durability.mode=replicated", "durability.replicas=in-sync",
+      "durability.minReplicas=0", "durability.exactlyOnce=true")
+    try await rig.withAnotherDaemon(arguments: stamping) { other in
+      try await other.daemon.waitUntilServing()
+      let pair = ClusterPair(plain: plain, masters: masters, daemon: other.daemon.endpoint)
+      for kind in [SequenceKind.data, .transactions] {
+        #expect(try await compare(kind, count: 20, on: pair, resharding: nil).unexpected == [])
+      }
+    }
   }
 
   private static func compare(

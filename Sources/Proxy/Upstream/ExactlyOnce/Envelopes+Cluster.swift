@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+// Sending and unwrapping ``ShardEnvelopes``.
+extension Envelopes {
+  func wrapEachWrite(_ link: Link, _ wire: Wire) {
+    var writes: [(number: UInt64, bytes: Range<Int>)] = []
+    var end = 0
+    reader.forEachUnsent(link.queue) { entry, number, unsentBytes, arguments in
+      if unsentBytes == arguments.frame.count, unsentBytes <= EnvelopePlan.bytesMax,
+        role(of: arguments, in: entry) == .needsStamp
+      {
+        writes.append((number, end..<end + unsentBytes))
+      }
+      end += unsentBytes
+      return end <= EnvelopePlan.bytesMax
+    }
+    var taken = 0
+    for (number, bytes) in writes {
+      guard let stamp = issueStamp(on: link) else { break }
+      wire.shardEnvelopes.add(number, stamp, followsSilentWrite: taken == 0)
+      let opening = taken == 0 ? stamp.key.silentWrite + Envelope.opening : Envelope.opening
+      take(bytes.lowerBound - taken, from: link, adding: opening, to: wire)
+      take(bytes.count, from: link, adding: stamp.write, to: wire)
+      wire.output += Envelope.closing
+      taken = bytes.upperBound
+    }
+    guard taken > 0, end <= EnvelopePlan.bytesMax else { return wire.bareByteCount = end - taken }
+    // Copying the rest saves a system call.
+    take(end - taken, from: link, adding: [], to: wire)
+  }
+
+  /// Handles a reply of the envelope around the write that is due.
+  func receive(
+    _ reply: UnsafeRawBufferPointer, with stamp: Stamp, _ link: Link, _ wire: Wire,
+    deliver: (UnsafeRawBufferPointer) -> Void
+  ) {
+    let write = link.queue.answeredCount
+    // The stamp's result is discarded with an oversized reply.
+    let outcome =
+      link.isDiscarding
+      ? .executed(reply.indices, isStamped: false) : wire.shardEnvelopes.receive(reply, for: write)
+    switch outcome {
+    case nil: return
+    case .executed(let range, let isStamped):
+      stamp.sender = nil
+      if !isStamped, stamp.isTrusted { distrust(wire.shardEnvelopes.stamps) }
+      deliver(UnsafeRawBufferPointer(rebasing: reply[range]))
+    case .refused(let error): error.withUnsafeBytes(deliver)
+    case .aborted:
+      // Without a writer, the retry has no envelope and gets Redis' own reply.
+      discardWriter(of: stamp)
+      if !upstream.errorHandler.deferFirst(link, retryMilliseconds: now) { deliver(reply) }
+    case .broken:
+      distrust(wire.shardEnvelopes.stamps)
+      upstream.closeLink(link, event: .closed)
+    }
+    wire.shardEnvelopes.remove(write)
+  }
+
+  /// Whatever made one stamp fail can also affect those that were sent behind it.
+  private func distrust(_ stamps: [Stamp]) {
+    for stamp in stamps {
+      stamp.isTrusted = false
+      discardWriter(of: stamp)
+    }
+  }
+}

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// The unanswered envelopes on a shared link to a cluster's shard, and the parser of their replies.
+///
+/// A transaction has one slot, so each write gets its own: `MULTI; write; stamp; EXEC`. Many are in
+/// flight, and a refused write ends as it would without its envelope. Writes are numbered by
+/// ``InFlightQueue/answeredCount``.
+struct ShardEnvelopes {
+  enum Outcome: Equatable {
+    /// The write's reply is this part of `EXEC`'s.
+    case executed(Range<Int>, isStamped: Bool)
+    /// Redis would have given the write alone the same error.
+    case refused([UInt8])
+    /// The write was not executed, possibly only because of its envelope.
+    case aborted
+    /// The replies can no longer be matched with the commands.
+    case broken
+  }
+
+  private enum Step { case first, silentWriteReply, multi, writeQueued, stampQueued, exec }
+
+  private static let header = Array("*2\r\n".utf8)
+
+  private var writes: [UInt64: (stamp: Stamp, followsSilentWrite: Bool)] = [:]
+  private var step = Step.first
+  private var refusal: [UInt8]?
+
+  var isEmpty: Bool { writes.isEmpty }
+  var stamps: [Stamp] { writes.values.map(\.stamp) }
+
+  func stamp(of write: UInt64) -> Stamp? { writes[write]?.stamp }
+
+  mutating func add(_ write: UInt64, _ stamp: Stamp, followsSilentWrite: Bool) {
+    writes[write] = (stamp, followsSilentWrite)
+  }
+
+  mutating func remove(_ write: UInt64) { (writes[write], step, refusal) = (nil, .first, nil) }
+
+  /// Returns nil until the envelope's last reply.
+  mutating func receive(_ reply: UnsafeRawBufferPointer, for write: UInt64) -> Outcome? {
+    let (isError, isStatus) = (reply.first == UInt8(ascii: "-"), reply.first == UInt8(ascii: "+"))
+    switch step {
+    // If Redis refuses `CLIENT REPLY`, the silent write has a reply too.
+    case .first where isError && writes[write]?.followsSilentWrite == true:
+      step = .silentWriteReply
+      return Envelope.refusesMulti(reply) ? .broken : nil
+    case .silentWriteReply:
+      step = .multi
+      return nil
+    case .first, .multi:
+      step = .writeQueued
+      return isStatus ? nil : .broken
+    case .writeQueued:
+      step = .stampQueued
+      // At `maxmemory`, Redis refuses to queue even a command that frees memory.
+      if isError, !ServerReply.isOutOfMemory(reply) { refusal = Array(reply) }
+    case .stampQueued: step = .exec
+    case .exec where isError:
+      return (refusal ?? Redirect(reply).map { _ in Array(reply) }).map(Outcome.refused) ?? .aborted
+    case .exec:
+      guard reply.starts(with: Self.header),
+        let end = reply.dropLast().lastIndex(of: UInt8(ascii: "\n")), end >= Self.header.count
+      else { return .broken }
+      return .executed(Self.header.count..<end + 1, isStamped: reply[end + 1] == UInt8(ascii: ":"))
+    }
+    return isStatus || isError ? nil : .broken
+  }
+}

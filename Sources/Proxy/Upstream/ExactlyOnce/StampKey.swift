@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// The sorted set that holds the stamps of a database or of a cluster's shard.
+struct StampKey: Equatable {
+  static let prefix = "holdfast:stamps"
+  static let lifetimeMilliseconds: Int64 = 600_000
+
+  /// A cluster rejects a transaction that names two slots, but not a script with an undeclared key.
+  /// It must be the last command, because Redis then caches that key's slot for the connection.
+  /// `EVALSHA` would not do: `NOSCRIPT` does not abort a transaction.
+  private static let script =
+    "#!lua flags=allow-oom,allow-cross-slot-keys\nreturn redis.call('ZADD',unpack(ARGV))"
+
+  let name: String
+  let refresh: [UInt8]
+  /// A write without a reply. Redis flushes its sockets in the reverse order of their first output
+  /// (`networking.c`, `putClientInPendingWriteQueue`), so the replicas now come after this
+  /// connection, and a crash rarely loses the reply to a write that survives.
+  let silentWrite: [UInt8]
+  private var addition: [UInt8] = []
+
+  /// - Parameter slot: One of the shard's slots; nil without a cluster.
+  init(slot: HashSlot?) {
+    name = slot.map { "\(Self.prefix):{\($0.tag)}" } ?? Self.prefix
+    refresh = .command(["PEXPIRE", name, "\(Self.lifetimeMilliseconds)"])
+    silentWrite = .command(["CLIENT", "REPLY", "SKIP"]) + refresh
+    let arguments = slot == nil ? ["ZADD", name] : ["EVAL", Self.script, "0", name]
+    addition.writeArrayHeader(arguments.count + 2)
+    for argument in arguments { addition.writeBulk(argument) }
+  }
+
+  func add(_ member: String, score: Int64) -> [UInt8] {
+    var command = addition
+    command.writeBulk(String(score))
+    command.writeBulk(member)
+    return command
+  }
+}
