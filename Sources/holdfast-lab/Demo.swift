@@ -72,8 +72,10 @@ struct Demo: Sendable {
     let totals = try await traffic.stop()
     terminal.say("Checking all \(totals.writes.count) acknowledged writes in Redis.", .step)
     let missing = try await missingWrites(totals.writes, owner: await lab.keyOwner())
+    let counter = try await daemon.connect().command("GET", Traffic.counterKey).text
     let report = DemoReport(
-      totals: totals, missing: missing, killedAt: killed.traffic,
+      totals: totals, missing: missing, counter: counter.flatMap { Int($0) } ?? 0,
+      killedAt: killed.traffic,
       milestones: lab.milestones(since: killed.time))
     report.print(on: terminal)
     return report.passed

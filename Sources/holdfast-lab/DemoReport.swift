@@ -4,12 +4,15 @@
 struct DemoReport {
   let totals: Traffic.Totals
   let missing: [Traffic.Write]
+  /// The final value of the page view counter.
+  let counter: Int
   /// The time of the kill, in milliseconds since the traffic started.
   let killedAt: Double
   let milestones: [Milestone]
 
   var passed: Bool {
     totals.errorCount == 0 && totals.wrongReads == 0 && missing.isEmpty && !totals.writes.isEmpty
+      && counter == totals.increments
   }
 
   func print(on terminal: Terminal) {
@@ -25,6 +28,10 @@ struct DemoReport {
       ("wrong or missing reads", "\(totals.wrongReads)", totals.wrongReads == 0),
       ("acknowledged writes", "\(totals.writes.count)", !totals.writes.isEmpty),
       ("acknowledged writes lost", "\(missing.count)", missing.isEmpty),
+      (
+        "page views counted with INCR", "\(counter) of \(totals.increments)",
+        counter == totals.increments
+      ),
     ]
     for (name, value, isGood) in rows {
       terminal.line("  \(padded(name, 28))  \(terminal.paint(value, isGood ? .good : .bad))")
@@ -39,7 +46,7 @@ struct DemoReport {
       terminal.say(
         "The clients saw only a pause: no errors and no lost writes.", .good)
     } else {
-      terminal.say("Requests failed or writes were lost. See the results above.", .bad)
+      terminal.say("Requests failed, or writes were lost or repeated. See the results above.", .bad)
     }
   }
 

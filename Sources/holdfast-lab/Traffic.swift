@@ -23,11 +23,15 @@ final class Traffic: Sendable {
     var errors: [String] = []
     var errorCount = 0
     var wrongReads = 0
+    /// How many increments of ``Traffic/counterKey`` were acknowledged.
+    var increments = 0
     var longestWait = 0.0
     var writes: [Write] = []
   }
 
   static let workers = 8
+  /// On a cluster, this key is on the first shard, whose master the demo kills.
+  static let counterKey = "page-views:{b}"
   private static let intervalMilliseconds = 10.0
   private static let readBackMax = 200
 
@@ -105,11 +109,14 @@ final class Traffic: Sendable {
     }
   }
 
-  /// Simulates a page view: writes a session and reads an earlier one. Every tenth view also writes
-  /// a hash.
+  /// Simulates a page view: counts it, writes a session and reads an earlier one. Every tenth view
+  /// also writes a hash.
   private func visit(
     _ round: Int, of worker: Int, on client: BlockingClient, _ mine: inout [Write]
   ) throws {
+    if case .integer = try ask(client, ["INCR", Self.counterKey]) {
+      totals.withLock { $0.increments += 1 }
+    }
     let key = "session:\(worker):\(round)"
     let value = "\(worker).\(round)." + String(repeating: "x", count: 280)
     if try ask(client, ["SETEX", key, "3600", value]) == .simple("OK") {
