@@ -55,7 +55,7 @@ struct EventOperator: Sendable {
       case .allReplicas: replicas
       case .host: self.nodes(onHost: round)
       }
-    if scenario.isRoutine { try await setFailureTimeout(Self.longTimeoutMilliseconds) }
+    if scenario.hasPauseLimit { try await setFailureTimeout(Self.longTimeoutMilliseconds) }
     for step in event.steps {
       try await withThrowingTaskGroup(of: Void.self) { tasks in
         for node in nodes { tasks.addTask { try await perform(step, on: node, replicas) } }

@@ -22,7 +22,7 @@ struct ScenarioServers: Sendable {
     let settings = scenario.settings
     // A relay costs threads for each connection, so only partitions get them.
     let isRelayed =
-      !scenario.isRoutine
+      !scenario.hasPauseLimit
       && scenario.faults.contains {
         [.isolateMaster, .cutHost, .lagReplica].contains($0.kind)
       }

@@ -28,7 +28,6 @@ import soak
 import topology
 import verdict
 from cases import CASES, QUICK
-from known_issues import KNOWN_ISSUES
 from starvation import Starved, raise_priority, was_starved
 
 Result = dict[str, Any]
@@ -70,10 +69,10 @@ def parse_arguments() -> argparse.Namespace:
 def run_case(lab: HostLab, name: str) -> Result:
     case, began = CASES[name], time.monotonic()
     symptoms = case.check(lab, lab.recommended_settings(case.init_options))
-    problems, known, depends_on_timing = (
+    problems, depends_on_timing = (
         verdict.judge_control(symptoms, case.control_symptom) if case.control_symptom
-        else verdict.judge(symptoms, [issue for issue in KNOWN_ISSUES if name in issue.cases]))
-    result: Result = {"known": known}
+        else verdict.judge(symptoms))
+    result: Result = {}
     if problems:
         result.update(problem="; ".join(problems),
                       is_starved=depends_on_timing and was_starved(lab, time.monotonic() - began))
@@ -109,14 +108,12 @@ def run_all(titles: dict[str, str], arguments: argparse.Namespace, jobs: int,
     starved = {}
     for index, output in children.run_concurrently(commands, jobs):
         result = json.loads(output) if output else {"problem": "the lab crashed; see above", "seconds": 0}
-        name, outcome = names[index], "FAILED" if "problem" in result else "known" if result.get("known") else "passed"
+        name, outcome = names[index], "FAILED" if "problem" in result else "passed"
         if reruns and result.get("is_starved"):
             starved[name], outcome = titles[name], "rerun"
         print(f"{outcome:6}  {result['seconds']:5.1f} s  {titles[name]}")
         if result.get("detected") is False:
             print("        the real loss afterwards was left to the servers")
-        for issue in result.get("known", []):
-            print(f"        known issue: {issue}")
         for key in ("problem", "logs"):
             if key in result:
                 print(f"        {key}: {result[key]}")
@@ -154,9 +151,8 @@ def main() -> int:
         if not failed and not any(result["detected"] for result in results.values()):
             print("FAILED: no run detected the real loss, so the absence of false failovers proves nothing")
             return 1
-    known = sum(bool(result.get("known")) for result in results.values())
     print(f"FAILED: {failed} of {len(results)} runs" if failed
-          else f"{len(results)} run(s) passed, {known} of them with known issues ({time.monotonic() - began:.0f} s)")
+          else f"{len(results)} run(s) passed ({time.monotonic() - began:.0f} s)")
     return 1 if failed else 0
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that the oracle reports each kind of anomaly, and that a known issue excuses only what it names."""
+"""Checks that the oracle reports each kind of anomaly, and that no verdict excuses one by mistake."""
 import unittest
 
 from hostlab import oracle
@@ -7,7 +7,6 @@ from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RETRIED, REDELIVERED, REPEATE
 from hostlab.workload import Client, Request
 
 from cases import CASES, QUICK
-from known_issues import KNOWN_ISSUES, KnownIssue
 from verdict import judge, judge_control
 
 
@@ -67,21 +66,18 @@ class OracleTests(unittest.TestCase):
 
 
 class VerdictTests(unittest.TestCase):
-    def test_known_issues(self) -> None:
-        issues = [KnownIssue("fault", (), always=("stall",), intermittent=("UNCERTAIN",))]
-        self.assertFalse(judge({"stall": ""}, issues).problems)
-        self.assertFalse(judge({"stall": "", "UNCERTAIN": ""}, issues).problems)
-        self.assertTrue(judge({"UNCERTAIN": ""}, issues).problems)
-        self.assertTrue(judge({"stall": "", LOST: ""}, issues).problems)
+    def test_an_expected_stall_excuses_no_lost_write(self) -> None:
+        self.assertFalse(judge_control({"stall": ""}, "stall").problems)
+        self.assertTrue(judge_control({"stall": "", LOST: ""}, "stall").problems)
 
     def test_wrong_data_is_never_rerun(self) -> None:
-        self.assertFalse(judge({"stall": "", LOST: ""}, []).depends_on_timing)
+        self.assertFalse(judge({"stall": "", LOST: ""}).depends_on_timing)
 
     def test_a_control_needs_its_own_symptom(self) -> None:
         self.assertTrue(judge_control({"stall": ""}, LOST).problems)
 
     def test_listed_cases_exist(self) -> None:
-        self.assertEqual({*QUICK, *(name for issue in KNOWN_ISSUES for name in issue.cases)} - CASES.keys(), set())
+        self.assertEqual(set(QUICK) - CASES.keys(), set())
 
 
 if __name__ == "__main__":

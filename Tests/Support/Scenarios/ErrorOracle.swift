@@ -30,7 +30,8 @@ extension ScenarioRun {
 
   private func isAllowed(_ exchange: AppExchange, _ situation: Situation) -> Bool {
     guard let error = exchange.error else { return true }
-    if scenario.isRoutine, !Self.routineErrors.contains(error.code) { return false }
+    let isRoutine = scenario.hasPauseLimit || scenario.isRoutine && !hasTimedOut(exchange)
+    if isRoutine, !Self.routineErrors.contains(error.code) { return false }
     let settings = scenario.settings
     let isDisturbed = !situation.isCalm
     let lacksReplica = isDisturbed || !situation.hasReplica
@@ -49,7 +50,7 @@ extension ScenarioRun {
         && mayGiveUp
     case "UNCERTAIN":
       // Exactly-once writes resolve whatever a routine event kept from taking effect.
-      if scenario.isRoutine, scenario.mode == .sentinel, settings.durability != .async,
+      if isRoutine, scenario.mode != .address, settings.durability != .async,
         wasRetryable(exchange)
       {
         return false

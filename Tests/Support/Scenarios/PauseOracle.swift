@@ -6,7 +6,7 @@ extension ScenarioRun {
   package var longestPauseMilliseconds: Int64 { longestPause?.milliseconds ?? 0 }
 
   var pauseFindings: [Finding] {
-    guard let event = scenario.event, scenario.isRoutine, let pause = longestPause,
+    guard let event = scenario.event, scenario.hasPauseLimit, let pause = longestPause,
       pause.milliseconds > pauseMillisecondsMax + event.unavoidablePauseMilliseconds
     else { return [] }
     return [Finding(.longPause, "\(pause.milliseconds) ms, from", pause.first)]

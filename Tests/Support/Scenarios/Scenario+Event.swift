@@ -86,13 +86,10 @@ extension Scenario {
     /// The same for the snapshot at shutdown.
     package var savesSlowly: Bool { self == .stopWithSlowSave }
     /// False for a double fault, after which fast failover may leave the decision to the servers.
-    /// Also false if only the guard can shorten the pause; the host lab tests those events with it.
-    func isRoutine(in mode: Mode) -> Bool {
-      switch self {
-      case .crashDuringLag, .stopWithSlowSave: false
-      case .rollingReboot: mode != .cluster
-      default: true
-      }
+    var isRoutine: Bool { self != .crashDuringLag }
+    /// Whether only the guard can shorten the pause. The host lab tests those events with it.
+    func needsGuard(in mode: Mode) -> Bool {
+      self == .stopWithSlowSave || self == .rollingReboot && mode == .cluster
     }
     /// For how long no replica can confirm a write.
     var unavoidablePauseMilliseconds: Int64 {

@@ -52,7 +52,8 @@ package struct Scenario: Sendable, CustomStringConvertible {
 
   package var shardCount: Int { mode == .cluster ? 3 : 1 }
   package var faults: [Fault] { rounds.flatMap { $0 } }
-  package var isRoutine: Bool { event?.isRoutine(in: mode) == true }
+  package var isRoutine: Bool { event?.isRoutine == true }
+  package var hasPauseLimit: Bool { isRoutine && event?.needsGuard(in: mode) == false }
 
   package var description: String {
     "HOLDFAST_SEED=\(seed) (\(mode); \(settings); \(event?.rawValue ?? "\(rounds)"))"
