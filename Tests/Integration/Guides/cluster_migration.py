@@ -54,6 +54,11 @@ def example_rules() -> list[str]:
     return find("redis.conf.example", "^#user holdfast (.*)") + find("redis-cluster.conf.example", r"(\+asking .*)")
 
 
+def commands(block: str) -> list[str]:
+    """A command continues on the next line after a backslash or `&&`."""
+    return re.split(r"(?<![\\&])\n", block.strip())
+
+
 def info(port: int, field: str) -> str:
     return re.findall(rf"(?m)^{field}:(\S*)", ask((HOST, port), "INFO").decode())[0]
 
@@ -76,12 +81,15 @@ class Site:
         wait_until("a synchronized replica", lambda: "state=online" in str(ask((HOST, self.nodes[0]), "INFO")))
         for port in [*lab.ports, *self.servers]:
             ask((HOST, port), "ACL", "SETUSER", "holdfast", *example_rules())
-        for port in self.servers:
             ask((HOST, port), "ACL", "SETUSER", "admin", "on", f">{ADMIN_PASSWORD}", "~*", "+@all")
+        # The lab itself needs the default user, so only the guide's commands require a login.
+        for port in lab.ports:
+            ask((HOST, port), "ACL", "SETUSER", "default", "-config|get", "-config|set", "-scan")
         os.mkdir(self.path("state"), 0o700)
         self.program = os.path.abspath(topology.holdfastd_program())
         self.environment = {
             **topology.without_server_variable(os.environ), "HOLDFAST_SOCKET": lab.socket,
+            "REDISCLI_AUTH": ADMIN_PASSWORD,
             "PATH": os.pathsep.join([os.path.dirname(self.program), os.environ["PATH"]])}
         self.save("redis.password", "CHANGE-ME")
         self.save("admin.password", ADMIN_PASSWORD)
@@ -106,7 +114,7 @@ class Site:
 
     def local(self, text: str) -> str:
         names = {
-            "10.0.0.1:6379": f"{HOST}:{self.lab.master_port}", "/var/lib/holdfast": self.path("state"), "sudo ": "",
+            "$node": f"{HOST}:{self.lab.master_port}", "/var/lib/holdfast": self.path("state"), "sudo ": "",
             "FOLDER": self.lab.folder, "cluster migrate": "cluster migrate --config source.yaml",
             **{f"10.0.1.{number}:6379": f"{HOST}:{port}" for number, port in enumerate(self.nodes, 1)}}
         for name, value in names.items():
@@ -144,7 +152,7 @@ class Site:
     def follow(self, block: str) -> str:
         """Runs a block's commands, which must succeed, and returns the output of the last one."""
         output = ""
-        for command in self.local(block).splitlines():
+        for command in commands(self.local(block)):
             if found := re.fullmatch(r"systemctl (start|stop) holdfastd.socket holdfastd.service", command):
                 getattr(self, found[1])()
                 continue
@@ -387,7 +395,7 @@ def check_failover(site: Site, copy: str) -> None:
 
 def migrate(site: Site, blocks: list[str]) -> None:
     upgrade, dry_run, list_shared, stop, reject_and_copy, section, start, empty, roll_back = blocks
-    dry_run, copy = dry_run.strip(), reject_and_copy.splitlines()[-1]
+    dry_run, copy = dry_run.strip(), reject_and_copy.splitlines()[-1].strip()
     site.configure()
     site.start()
     site.follow(upgrade)
@@ -411,6 +419,8 @@ def migrate(site: Site, blocks: list[str]) -> None:
     site.expect_refusal(copy, "holdfastd is connected to the source")
     stop_daemon()
     check_conflicts(site, dry_run, copy, list_shared)
+    # The copy must not start while the old master still accepts writes.
+    site.expect_refusal(f"export REDISCLI_AUTH=wrong\n{reject_and_copy}", "NOPERM")
     check_refusals(site, copy, empty)
     check_interruptions(site, copy)
     check_other_source(site, copy)

@@ -8,8 +8,8 @@ from unittest import mock
 
 from hostlab import oracle
 from hostlab.cluster_lab import ClusterLab
-from hostlab.lab import HostLab, Setup
-from hostlab.sentinel_lab import SentinelLab
+from hostlab.lab import SPARE_HOST, HostLab, Setup
+from hostlab.sentinel_lab import SENTINEL_PORT, SentinelLab
 
 import apps
 import deployment
@@ -68,6 +68,23 @@ class OperatedLab(HostLab):
                                     "--output", self.config, "--listen", self.socket]), self.seeds[0].host)
         return apps.App(self, ())
 
+    def install(self, server):
+        """Debian starts a new host's services with its own settings, so the runbook has to stop them."""
+        super().install(server)
+        if server.host != SPARE_HOST:
+            return
+        is_sentinel = server.port == SENTINEL_PORT
+        stock = self.write(f"{server.name}.stock.conf", f"bind 127.0.0.1\nport {server.port}\n"
+                           f"unixsocket {server.socket}\ndir {self.directory_of(server)}\n")
+        with self.network.inside(server.host):
+            server.process = self.run(server.name, topology.server_program(),
+                                      ["redis-server", stock, *(["--sentinel"] if is_sentinel else [])])
+        poll(f"a reply from {server.name}", lambda: topology.ask(server.socket, "PING"), 0.02)
+        if is_sentinel:
+            self.on_sentinel(server, NODES.stop_new_sentinel)
+        else:
+            self.on_node(server, NODES.stop_new_node)
+
     def systemctl(self, action, service):
         """`service` is a server, or the first app host's App."""
         if isinstance(service, apps.App):
@@ -77,7 +94,7 @@ class OperatedLab(HostLab):
             return
         if action in ("stop", "restart"):
             self.shut_down(service)
-        if action in ("start", "restart"):
+        if action in ("start", "restart") and not service.is_running:
             self.launch(service, self.programs.get(service))
             poll(f"the end of {service.name}'s load", lambda: service.ask("PING"), 0.02)
 

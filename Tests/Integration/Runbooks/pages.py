@@ -17,8 +17,10 @@ def _blocks(page, names):
 
 
 BACKUP = _blocks("backup.md", """
-    back_up_master back_up_cluster stop_sentinel stop_and_lock_out install_snapshot start_node start_sentinel
-    temporary_daemon temporary_status delete_plain_sessions log_out_everybody let_in""")
+    back_up_master back_up_cluster check_persistence stop_sentinel stop_and_lock_out install_snapshot install_dump
+    start_node start_sentinel count_keys temporary_daemon temporary_status delete_plain_sessions log_out_everybody
+    let_in""")
 NODES = _blocks("nodes.md", """
+    stop_new_node stop_new_sentinel
     start_new_host reset_sentinel check_sentinel list_nodes forget_node add_node promote replace_seed check_health
     restart_node switch_master switch_shard restart_sentinel check_replica""")

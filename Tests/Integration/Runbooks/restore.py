@@ -117,6 +117,8 @@ def back_up(lab):
 
 def load_snapshots(lab, snapshots, lock_out):
     """Steps 1 to 4."""
+    blocks = {"appendonly\nyes\n": BACKUP.install_snapshot, "appendonly\nno\n": BACKUP.install_dump}
+    install = {node: blocks[lab.on_node(node, BACKUP.check_persistence, node=node.address)] for node in lab.nodes}
     for sentinel in lab.sentinels:
         lab.on_sentinel(sentinel, BACKUP.stop_sentinel)
     # Masters come first, so a cluster may fail over meanwhile.
@@ -124,15 +126,23 @@ def load_snapshots(lab, snapshots, lock_out):
         lock_out(node)
     for shard, snapshot in zip(lab.shards, snapshots, strict=True):
         for node in shard:
-            lab.on_node(node, BACKUP.install_snapshot, dir=lab.directory_of(node), file=snapshot)
+            lab.on_node(node, install[node], dir=lab.directory_of(node), file=snapshot)
     for node in reversed(lab.nodes):
         lab.on_node(node, BACKUP.start_node)
     for sentinel in lab.sentinels:
         lab.on_sentinel(sentinel, BACKUP.start_sentinel)
+    for shard, snapshot in enumerate(snapshots):
+        output = lab.terminal.run(BACKUP.count_keys, lab.app_host, node=lab.master(shard).address, file=snapshot)
+        read, expired, loaded = map(int, re.findall(r"\d+", output))
+        expect("the keys that the master loaded", expired + loaded, read)
 
 
-def check(lab):
+def check(lab, uses_aof=True):
+    """`uses_aof` applies to the first shard only, so a cluster covers both forms of step 3 in one run."""
     running = lab.start_app()
+    without_aof = [] if uses_aof else lab.shards[0]
+    for node in without_aof:
+        node.configure({"appendonly": "no"})
     data = Data(lab, running.daemon.socket)
     # This host is down from before the backup until the restore, and loses its encryption key.
     stopped = apps.App(lab, [f"sessions.encryptionKeyFiles={lab.write('lost-key', secrets.token_hex(32))}"])
@@ -171,6 +181,8 @@ def check(lab):
     for app, other in ((running, stopped), (stopped, new), (new, running)):
         session = data.call("SESSION.CREATE", "new", "USER", "ann", socket=app.daemon.socket)[0]
         expect("a new login", data.call("SESSION.GET", session, socket=other.daemon.socket)[0], b"new")
+    for node in without_aof:
+        node.configure({"appendonly": "yes"})
     lab.spread_masters()
     lab.wait_until_healthy()
 

@@ -33,7 +33,7 @@ import topology
 import upgrade
 from starvation import raise_priority
 
-QUICK = ("sentinel: upgrade", "sentinel: restore", "cluster: restore", "sentinel: replace a host",
+QUICK = ("sentinel: upgrade", "sentinel: restore", "cluster: restore without an AOF", "sentinel: replace a host",
          "cluster: replace a host", "cluster: upgrade")
 JOBS = 3
 LOGS = Path(topology.PROJECT, ".build/fault-logs")
@@ -41,7 +41,8 @@ LOGS = Path(topology.PROJECT, ".build/fault-logs")
 
 def cases(next_server):
     checks = {"replace a host": replacement.check, "upgrade": functools.partial(upgrade.check, program=next_server),
-              "restore": restore.check, "control for the lockout": restore.check_without_lockout}
+              "restore": restore.check, "restore without an AOF": functools.partial(restore.check, uses_aof=False),
+              "control for the lockout": restore.check_without_lockout}
     return {f"{mode}: {name}": check for name, check in checks.items() for mode in ("sentinel", "cluster")}
 
 
