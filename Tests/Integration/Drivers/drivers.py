@@ -6,7 +6,7 @@ while holdfastd is restarted. Each is set as its page in Sources/Documentation/f
 
 --cluster on a Redis Cluster, where the master of one shard is killed
 --plain   against a Redis' own Unix socket, without the kill: shows that the tests themselves are right
---table   both, and writes what came of it into Sources/Documentation/frameworks/TESTED.md
+--table   both, and prints the results as a table
 --quick   only a few clients from small Debian packages
 --rest    only the clients that --quick omits
 NAME      only drivers whose name contains it

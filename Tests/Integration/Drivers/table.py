@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writes Sources/Documentation/frameworks/TESTED.md from what the drivers did on plain Redis and through holdfastd."""
+"""Prints a Markdown table of what the drivers did on plain Redis and through holdfastd."""
 import os
 import platform
 import re
@@ -7,12 +7,11 @@ import subprocess
 
 import topology
 
-PATH = os.path.join(topology.PROJECT, "Sources", "Documentation", "frameworks", "TESTED.md")
 INTRO = """\
 # Client test results
 
-`Tests/Integration/Drivers/run --table` generates this page. Each client, configured as its page recommends, is tested
-against plain Redis and through Holdfast. It then runs in a loop while the master is killed and Holdfast is restarted.
+Each client, configured as its page recommends, is tested against plain Redis and through Holdfast.
+It then runs in a loop while the master is killed and Holdfast is restarted.
 
 The run used {holdfast} with the settings of `holdfast init`, {redis} and three sentinels, on
 {system} with {cores} cores. Clients come from the system's packages and PyPI.
@@ -20,7 +19,7 @@ The run used {holdfast} with the settings of `holdfast init`, {redis} and three 
 - **Errors** are failures that a user would see, and **Lost** counts acknowledged writes missing from the new master.
 - **Uncertain** counts `UNCERTAIN`, `EXECABORT` and interrupted subscriptions, which the loop handles as an app should.
 - **Longest** is the slowest round of commands, including the failover.
-- **Restart errors** occur if a connection is [closed by the restart](../guides/connect.md#when-holdfast-restarts).
+- **Restart errors** occur if a connection is closed by the restart.
 
 """
 HEAD = ("Client", "Version", "Plain Redis", "Through Holdfast",
@@ -36,10 +35,7 @@ def write(plain, through):
     rows = [HEAD, ("---", "---", "---", "---", "--:", "--:", "--:", "--:", "--:", "--:")]
     rows += [_row(driver, on_plain.get(driver.name)) for driver in through if driver.name != "bad input"]
     text += "".join(f"| {' | '.join(row)} |\n" for row in rows)
-    os.makedirs(os.path.dirname(PATH), exist_ok=True)
-    with open(PATH, "w", encoding="utf-8") as file:
-        file.write(text)
-    print(f"Written: {os.path.relpath(PATH, topology.PROJECT)}")
+    print(text)
 
 
 def _row(driver, on_plain):
