@@ -4,6 +4,16 @@
 ///
 /// Only a host that has never used a cluster leaves the choice to the seeds. Their addresses can be
 /// reused, so any other host looks for the nodes that it remembers.
+///
+/// The choice follows these rules:
+/// - If the host remembers no cluster, or every seed that ever belonged to it was removed, it uses
+///   the cluster of most seeds. It waits on a tie, or if most seeds are unreachable announced
+///   addresses that the remaining seeds' cluster does not list. It saves the choice once more than
+///   half of the seeds agree.
+/// - It uses a cluster with most of the remembered nodes, if a seed or a remembered address leads
+///   to one.
+/// - It uses the cluster of most seeds if that has at least half of the remembered masters, and the
+///   cluster of all seeds if that has some remembered nodes.
 struct ClusterSearch {
   enum Outcome {
     /// The remembered cluster, or the first one.

@@ -5,6 +5,24 @@
 ///
 /// This host alone may be cut off, so every replica must confirm the silence. An open replication
 /// link proves nothing, so the replicas are made to reconnect, and must fail.
+///
+/// With a setting of 600 ms, the steps are:
+/// 1. The master's kernel is silent. Holdfast pings each master every 100 ms and watches TCP's
+///    acknowledgments, which the kernel sends even while Redis is busy. Any acknowledgment or reset
+///    cancels the detection.
+/// 2. At 150 ms, requests wait, and Holdfast asks the other servers, because this host alone may be
+///    cut off. The detection is canceled if a sentinel has had a reply during the silence, or if a
+///    replica keeps receiving data.
+/// 3. At 450 ms, the replicas must reconnect. A replica considers its link up for a minute after
+///    the master has gone, so Holdfast closes the link with `CLIENT KILL`. A replica that reaches
+///    the master again cancels the detection, at the cost of one partial resync. On a slow or lossy
+///    network, the replicas get more time.
+/// 4. At 600 ms, Holdfast requests a fast failover, if no promotable replica could reconnect and
+///    the other conditions hold.
+///
+/// The detection takes up to a second longer on an idle app host, or if there is a single replica
+/// and packets were lost in the last minute. With Sentinel, it can take half a second longer if the
+/// replicas' offsets differ, or if the sentinel with the lowest ID is silent too.
 struct HostLossDetector {
   /// What the tracker knows from the other servers.
   struct Evidence {

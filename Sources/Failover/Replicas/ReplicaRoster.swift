@@ -5,6 +5,16 @@
 /// The count that `WAIT` returns cannot decide that, because it includes replicas that are never
 /// promoted. Any sentinel may lead the next failover, and its first choice may fail together with
 /// the master, so every eligible replica in every sentinel's list needs the write.
+///
+/// With in-sync durability, a replica is left out in these cases:
+/// - It has crashed, and the sentinels have lost their connections to it.
+/// - It is loading or joining, and reports that its link is down.
+/// - It is frozen or unreachable, according to the servers' timeout or host loss detection.
+/// - It lags, and the sentinels have recorded another replica as ahead.
+/// - It is in a full resync or was the master, and reports no higher offset than the others.
+///
+/// That needs replies from a majority of the sentinels. If three still list a fourth that was
+/// replaced, two are enough, provided that the daemon was running while all three were up.
 package struct ReplicaRoster: Sendable, Equatable {
   /// One replica in a sentinel's list.
   struct Member: Equatable {

@@ -5,6 +5,10 @@
 /// Replicas exchange their current offsets when the master fails, and the one with the highest
 /// offset stands for election first (`cluster.c`, `clusterGetSlaveRank`). A replica that lacks a
 /// write therefore loses to one that has it.
+///
+/// With in-sync durability, a replica is left out immediately if it refuses a connection, is in a
+/// full resync or was the master. One that is loading or joining is left out once a majority of the
+/// masters confirms that it was not promoted.
 struct ShardReplicas: Sendable, Equatable {
   private struct Member: Equatable {
     var address: NodeAddress?

@@ -2,8 +2,20 @@
 
 /// The conditions under which Sentinel may be asked to replace a master early.
 ///
-/// They must never allow two masters, or more failovers than crashes. The fast failover guide
-/// explains why they are sufficient.
+/// They must never allow two masters, or more failovers than crashes.
+///
+/// All of these must be true after a crash:
+/// - The master is dead. Its host has refused connections for at least 0.15 seconds; timeouts do
+///   not count. A quorum of the sentinels has lost its connections to it too.
+/// - The servers agree. A majority of the sentinels responds and knows this master. No sentinel is
+///   in TILT, is about to start or is leading a failover, or still lists a candidate replica as a
+///   master.
+/// - The new master will have the data. It has reached the master's last known offset, which is at
+///   most 2.5 seconds old. Sentinel chooses by offsets that can be ten seconds old, so if the
+///   replicas differ, it must be due to read them again, or be unable to choose the one with less
+///   data.
+///
+/// All hosts ask the sentinel with the lowest ID, so their requests start only one failover.
 struct FailoverConditions {
   /// What shows that the master cannot take writes.
   enum Cause: Equatable {
