@@ -39,9 +39,9 @@ def _row(runs: list[Results]) -> list[str]:
         return f"{max(run[group].get(name, 0) for run in runs):,}"
 
     codes = sorted({code for run in runs for code in run["errors"]} - {"UNCERTAIN"})
-    return [spread((run["pause"] for run in runs), 2, " s"), worst("errors", "UNCERTAIN"),
-            ", ".join(f"{worst('errors', code)} `{code}`" for code in codes) or "0",
-            *(worst("anomalies", name) for name in ANOMALIES)]
+    faults = [f"{worst('errors', code)} `{code}`" for code in codes]
+    faults += [f"{count} {name}" for name in ANOMALIES if (count := worst("anomalies", name)) != "0"]
+    return [spread((run["pause"] for run in runs), 2, " s"), worst("errors", "UNCERTAIN"), ", ".join(faults) or "0"]
 
 
 def markdown(results: Results) -> str:
@@ -49,7 +49,7 @@ def markdown(results: Results) -> str:
     for servers in TOPOLOGIES:
         rows = [[event.title, *_row(runs)] for name, event in EVENTS.items()
                 if (runs := [run for run in results["runs"] if (run["topology"], run["event"]) == (servers, name)])]
-        tables.append(table([servers, "Pause", "`UNCERTAIN`", "Other errors", *map(str.capitalize, ANOMALIES)], rows))
+        tables.append(table([servers, "Pause", "`UNCERTAIN`", "Other faults"], rows))
     return "\n\n".join([*tables, paragraph(
         f"Runs per row: {results['rounds']}, with {results['jobs']} topologies at a time. Each count is the highest "
         "of any run.")])
