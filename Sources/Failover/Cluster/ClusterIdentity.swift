@@ -3,6 +3,9 @@
 /// What distinguishes the cluster in use from all others. It outlives the process.
 ///
 /// A cluster has no ID, so it is identified by the IDs of its nodes.
+///
+/// If the file `cluster-identity` is damaged or has a newer format, the daemon logs a warning and
+/// chooses afresh.
 package struct ClusterIdentity: Sendable, Equatable {
   package struct Node: Sendable, Equatable {
     package var id: String

@@ -53,6 +53,10 @@ extension SessionContext {
 
 /// `SESSION.CREATE` and `SESSION.IMPORT`. Writes the user's epoch, the session and its index entry,
 /// in that order.
+///
+/// If the daemon is killed during a login, the user can exceed `LIMIT` until the next login, and an
+/// unused session can count until it expires. A session created with both `ID` and `REJECT` can be
+/// missing from `SESSION.LIST`, but `SESSION.LOGOUTALL` revokes it.
 struct SessionCreate: Procedure {
   /// Where the data comes from.
   enum Source {

@@ -30,6 +30,9 @@ struct Login: Sendable {
 }
 
 /// `SESSION.LOGIN`. It does not restart after a failover, because the rankings would count twice.
+///
+/// `SESSION.LOGIN` counts failures for at most 50,000 names per day that have neither sessions nor
+/// recent logins.
 struct SessionLogin: Procedure {
   var flow: Flow<Self>
   private let login: Login

@@ -3,6 +3,17 @@ import RESP
 
 /// Runs a command of an app that has yet to switch to its name, so that the result still holds
 /// after the switch.
+///
+/// Each daemon applies `namespace_since` by its own clock. Logins and logouts allow for a
+/// difference of five minutes, but on a host whose clock is behind, locked writes to adopted
+/// sessions get `LOCKLOST` until that host switches.
+///
+/// The switch ends the grace periods of regenerated IDs, and a request that holds a lock then can
+/// get `LOCKLOST`.
+///
+/// If a failover loses a `pending` logout everywhere from before the switch, its retry also revokes
+/// the sessions that the user has created or regenerated in the namespace since. So can the retry
+/// of a logout that was not lost, if another unnamed logout of that user precedes it.
 struct PreSwitchWork: WorkSequence {
   private enum Stage { case unnamed, backdating, findingUser, named }
 
