@@ -63,12 +63,21 @@ struct ReferenceTests {
       let subject = lines[1].dropFirst("Subject: ".count)
       let body = lines.dropFirst(2)
         .filter { !$0.hasPrefix("Defined-By: ") && !$0.hasPrefix("Documentation: ") }
-      // The journal replaces @FIELD@ with the field's value. The manual shows the field's name.
-      let explanation = "\(subject). \(body.joined(separator: " "))".replacing("@", with: "`")
-      text += "**`\(event.name)`** (\(event.priority.name), `\(event.rawValue)`)\\\n"
-      text += "\(explanation)\n\n"
+      // The journal replaces @FIELD@ with the field's value. The man page shows the field's name.
+      let explanation = "\(subject). \(body.joined(separator: " "))".replacing("@", with: "")
+      text += ".TP\n\\fB\(event.name)\\fR (\(event.priority.name), \(event.rawValue))\n"
+      text += "\(explanation)\n"
     }
-    #expect(try GeneratedSection("events", of: "reference/events.md").matches(text))
+    let path = "systemd/man/holdfast-events.7"
+    let heading = ".SH EVENTS\n"
+    let introduction: String = try Project.text(path).components(separatedBy: heading)[0]
+    let entries: String = text.replacing("`", with: "").replacing("-", with: "\\-")
+    let page = introduction + heading + entries
+    if ProcessInfo.processInfo.environment["HOLDFAST_UPDATE_DOCS"] == "1" {
+      try page.write(toFile: Project.path(path), atomically: true, encoding: .utf8)
+    }
+    let isCurrent = try Project.text(path) == page
+    #expect(isCurrent, "run this test with HOLDFAST_UPDATE_DOCS=1 to regenerate \(path)")
   }
 
   @Test func everyAlertHasFirstStepsAndATroubleshootingSection() throws {
