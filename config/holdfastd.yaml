@@ -62,7 +62,7 @@ durability:
   #replicas: in-sync
   # Wait for stalled replicas as long as for a failover.
   #timeoutMilliseconds: 15000
-  # Retry the non-idempotent writes that a new master lacks. Not available on a cluster.
+  # Retry the non-idempotent writes that a new master lacks.
   #exactlyOnce: true
 
 metrics:

@@ -81,10 +81,19 @@ import Testing
       #expect(try await app.command("GET", "n").text == "4")
 
       let other = try #require(rig.shards.first { $0.master !== shard.master })
-      try await app.command("RPUSH", other.key("jobs"), "a")
+      // A stamp that failed while its key remained would make a write look absent.
+      let key = try #require(try await other.master.query(["KEYS", "*"]).elements?.first?.text)
+      let target = try #require(rig.shards.last { $0.master !== shard.master })
+      let targetID = try #require(try await target.master.query(["CLUSTER", "MYID"]).text)
+      let migration = ["CLUSTER", "SETSLOT", "\(HashSlot(key: key.utf8))", "MIGRATING", targetID]
+      #expect(try await other.master.query(migration) == .simple("OK"))
+      try await app.command("RPUSH", other.key("jobs", slot: 1), "a")
+      let members = try await other.master.query(["ZRANGE", key, "0", "-1"]).elements ?? []
+      #expect(members.contains { $0.text?.contains(":") == true }, "no counter was stored")
+
       _ = try await other.master.query(["CONFIG", "SET", "maxmemory", "1"])
-      #expect(try await app.command("LPOP", other.key("jobs")) == .text("a"))
-      #expect(try await app.command("INCR", other.key("n")).errorWord == "OOM")
+      #expect(try await app.command("LPOP", other.key("jobs", slot: 1)) == .text("a"))
+      #expect(try await app.command("INCR", other.key("n", slot: 1)).errorWord == "OOM")
     }
   }
 

@@ -21,6 +21,7 @@ struct ClusterScheduler {
   private static let incidentMilliseconds: Int64 = 60_000
   private static let outageProbeMilliseconds: Int64 = 500
   private static let seedMilliseconds: Int64 = 250
+  private static let replicaWaitMilliseconds: Int64 = 5000
   /// The interval for finding out where a seed leads, and the same for one that did not answer.
   private static let seedCheckMilliseconds: Int64 = 20_000
   private static let seedRetryMilliseconds: Int64 = 5000
@@ -31,6 +32,7 @@ struct ClusterScheduler {
   private let configuration: ClusterTracker.Configuration
   private(set) var tickMilliseconds = Self.incidentTickMilliseconds
   private var troubledSince: [Int: Int64] = [:]
+  private var awaitsReplicaSince: [Int: Int64] = [:]
   private var refreshes: [Int: Refresh] = [:]
   private var rotation: Int
   private var rotatedAt: Int64?
@@ -69,13 +71,11 @@ struct ClusterScheduler {
       refreshIfDue(index, master, followers, input.now, &probes)
       askVotersIfDue(index, followers, input, &probes)
       let isSilent = !view.shards[index].isServing || probes.identity(of: master) == nil
+      if awaitsReplica(index, master, followers, input.now, probes) {
+        intervals.append((master.address, Self.incidentProbeMilliseconds))
+      }
       // A master that is cut off from the other nodes still answers this host.
-      let mayFailOver = isSilent || master.isClusterDown || master.isFailed || master.isSuspected
-      // Locks wait until a new master reports its first replica.
-      let awaitsReplica =
-        probes.identity(of: master)?.replicaCount == 0
-        && followers.contains { probes.identity(of: $0)?.isMaster == false }
-      guard mayFailOver || awaitsReplica else {
+      guard isSilent || master.isClusterDown || master.isFailed || master.isSuspected else {
         troubledSince[index] = nil
         continue
       }
@@ -84,8 +84,7 @@ struct ClusterScheduler {
       let interval =
         input.now - since < Self.incidentMilliseconds
         ? Self.incidentProbeMilliseconds : Self.outageProbeMilliseconds
-      let probed = (mayFailOver ? followers : []) + (isSilent || awaitsReplica ? [master] : [])
-      intervals += probed.map { ($0.address, interval) }
+      intervals += (followers + (isSilent ? [master] : [])).map { ($0.address, interval) }
     }
     rotate(input, interval: troubledSince.isEmpty ? everyPoll : everyTick, &probes)
     for member in input.members.all {
@@ -123,6 +122,19 @@ struct ClusterScheduler {
       ? Self.incidentTickMilliseconds
       : troubledSince.isEmpty && !needsSeeds ? tick : min(tick, Self.seedMilliseconds)
     return started
+  }
+
+  /// Whether a master is about to report its first replica, which locks wait for.
+  private mutating func awaitsReplica(
+    _ index: Int, _ master: ClusterMember, _ followers: [ClusterMember], _ now: Int64,
+    _ probes: ClusterProbes
+  ) -> Bool {
+    let isWaiting =
+      probes.identity(of: master)?.replicaCount == 0
+      && followers.contains { probes.identity(of: $0)?.isMaster == false }
+    let since = awaitsReplicaSince[index] ?? now
+    awaitsReplicaSince[index] = isWaiting ? since : nil
+    return isWaiting && now - since < Self.replicaWaitMilliseconds
   }
 
   /// Asks a master that has redirected a request where the slot went.

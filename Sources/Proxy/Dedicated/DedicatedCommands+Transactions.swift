@@ -39,7 +39,7 @@ extension DedicatedCommands {
       if case .rejected = result { discard(client, link) }
       return result
     case .pinnedOnly(.exec) where client.pinned.isWriting && client.durability.isReplicated:
-      let needsStamp = client.isStamped && client.pinned.mayPostpone(at: client.order.issued)
+      let needsStamp = client.usesStamps && client.pinned.mayPostpone(at: client.order.issued)
       client.pinned.queuedCommands?.needsStamp = needsStamp
       if client.pinned.queuedCommands?.attempt?.stamp != nil {
         upstream.meter.judgedWrite(isResolved: true)

@@ -85,7 +85,7 @@ extension DedicatedCommands {
     if finding == nil, !upstream.view.isHopeless, !context.hasTimedOut(client) {
       return .wait(.master)
     }
-    // The app's repetition would follow a redirect to a shard that has imported the first run.
+    // The app's own retry could be redirected to a shard that has imported the first attempt.
     if isWatched, finding == .absent, configuration.cluster != nil { finding = .unknown }
     switch attempt.verdict(
       finding ?? .unknown, publishes: commands.all.contains(where: reader.publishes))

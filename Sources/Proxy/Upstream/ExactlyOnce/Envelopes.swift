@@ -84,7 +84,7 @@ struct Envelopes: UpstreamComponent {
       case .pass = table.facts(index).route
     else { return .staysOutside }
     guard table.facts(index).isWrite, entry.kind.isAppCommand, let client = clients[entry.client],
-      client.isStamped
+      client.usesStamps
     else { return .mayJoin }
     switch table.replayClass(of: index, arguments: command) {
     case .once, .settling: return .needsStamp
@@ -142,5 +142,5 @@ struct Envelopes: UpstreamComponent {
 
 extension Client {
   /// A new master does not continue importing a slot, so a write after `ASKING` cannot be retried.
-  var isStamped: Bool { durability.isReplicated && !isAsking }
+  var usesStamps: Bool { durability.isReplicated && !isAsking }
 }

@@ -4,7 +4,7 @@ import RESP
 /// The unanswered envelopes on a shared link to a cluster's shard, and the parser of their replies.
 ///
 /// A transaction has one slot, so each write gets its own: `MULTI; write; stamp; EXEC`. Many are in
-/// flight, and a refused write ends as it would without its envelope. Writes are numbered by
+/// flight, and a refused write gets the same error as without one. Writes are numbered by
 /// ``InFlightQueue/answeredCount``.
 struct ShardEnvelopes {
   enum Outcome: Equatable {
@@ -53,9 +53,11 @@ struct ShardEnvelopes {
       return isStatus ? nil : .broken
     case .writeQueued:
       step = .stampQueued
-      // At `maxmemory`, Redis refuses to queue even a command that frees memory.
-      if isError, !ServerReply.isOutOfMemory(reply) { refusal = Array(reply) }
-    case .stampQueued: step = .exec
+      if isError { refusal = Array(reply) }
+    case .stampQueued:
+      step = .exec
+      // At `maxmemory`, Redis before 7.4 queues nothing, not even a command that frees memory.
+      if isError, refusal?.withUnsafeBytes(ServerReply.isOutOfMemory) == true { refusal = nil }
     case .exec where isError:
       return (refusal ?? Redirect(reply).map { _ in Array(reply) }).map(Outcome.refused) ?? .aborted
     case .exec:

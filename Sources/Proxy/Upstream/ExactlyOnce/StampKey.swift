@@ -7,10 +7,12 @@ struct StampKey: Equatable {
   static let lifetimeMilliseconds: Int64 = 600_000
 
   /// A cluster rejects a transaction that names two slots, but not a script with an undeclared key.
-  /// It must be the last command, because Redis then caches that key's slot for the connection.
-  /// `EVALSHA` would not do: `NOSCRIPT` does not abort a transaction.
+  /// Redis caches one slot per connection, so the script follows all commands for other slots, and
+  /// `PING` clears that cache. Redis 7.4 would otherwise miss the key while its slot is migrating.
+  /// `EVALSHA` is unsafe here: `NOSCRIPT` does not abort a transaction.
   private static let script =
-    "#!lua flags=allow-oom,allow-cross-slot-keys\nreturn redis.call('ZADD',unpack(ARGV))"
+    "#!lua flags=allow-oom,allow-cross-slot-keys\n"
+    + "redis.call('PING') return redis.call('ZADD',unpack(ARGV))"
 
   let name: String
   let refresh: [UInt8]

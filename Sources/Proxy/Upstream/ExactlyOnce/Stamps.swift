@@ -5,7 +5,7 @@ import RESP
 /// Registers writers on an upstream's master, and looks up stamps there.
 struct Stamps: UpstreamComponent {
   struct State {
-    /// Writers register in the first. A shard has two, because one's slot may be migrating.
+    /// Writers register in the first key. A shard has a second one in case that slot is migrating.
     var keys = [StampKey(slot: nil)]
     /// By database.
     var registries: [Int: StampRegistry] = [:]

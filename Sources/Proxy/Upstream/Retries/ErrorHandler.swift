@@ -44,9 +44,11 @@ struct ErrorHandler: UpstreamComponent {
           link, .rejected(rejection), reply, refusal: refusal, retryMilliseconds: now + pause)
     }
     switch ServerReply.read(reply, isScript: isScript) {
-    case .passThrough:
-      return (ServerReply.isOutOfMemory(reply) || redirectsUnrepeatableWrite(link, entry, reply))
-        && endUncertainRetry(link, entry)
+    case .passThrough where redirectsUnrepeatableWrite(link, entry, reply):
+      // The router would send the write as a new command, without its earlier attempt.
+      return Redirect(reply) == .clusterDown && !isAppScript
+        ? deferFirst(link, retryMilliseconds: now + 100) : endUncertainRetry(link, entry)
+    case .passThrough: return ServerReply.isOutOfMemory(reply) && endUncertainRetry(link, entry)
     case .notMaster:
       upstream.report(link, .readOnly)
       return deferRejected(refusal: nil, pause: 50)
@@ -68,8 +70,9 @@ struct ErrorHandler: UpstreamComponent {
   private func redirectsUnrepeatableWrite(
     _ link: Link, _ entry: InFlightEntry, _ reply: UnsafeRawBufferPointer
   ) -> Bool {
-    guard configuration.cluster != nil,
-      clients[entry.client]?.deferred.hasUncertainAttempts == true,
+    guard configuration.cluster != nil, link.isShared, entry.kind.isAppCommand,
+      clients[entry.client]?.deferred.hasUncertainAttempt(
+        at: entry.position + UInt64(entry.answered)) == true,
       Redirect(reply) != nil, let command = reader.first(of: link)
     else { return false }
     let facts = upstream.retryFacts(command, of: entry.client, entry.position, entry.kind)

@@ -75,6 +75,7 @@ final class CannedMaster {
     var reply: [UInt8] = []
     switch arguments.first {
     case "GET": return Sample.bulk(bodyBytes: bodyBytes)
+    case "EVAL" where arguments[1].hasPrefix("#!"): return nil
     case "SETEX", "EVAL": return Sample.ok
     case "PUBLISH": reply.writeInteger(0)
     case "WAIT": reply.writeInteger(Int64(Deployment.replicas.count))
@@ -114,6 +115,7 @@ final class CannedMaster {
       for word in ["id", "7", "role", "master"] { reply.writeBulk(word) }
     case ["INFO", "server"]: reply.writeBulk("redis_version:7.0.15\r\nrun_id:\(runID)\r\n")
     case ["ZADD", "holdfast:stamps"]: reply.writeInteger(0)
+    case _ where arguments.first == "EVAL": reply.writeInteger(0)
     default: reply.writeSimple("OK")
     }
     return reply
