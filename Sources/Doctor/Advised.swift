@@ -11,7 +11,7 @@ extension Doctor {
     + "+acl|dryrun"
 
   /// ``userRules``, with the additional rules that a cluster and these features need.
-  static func nodeRules(for features: [Feature], in kind: DeploymentKind) -> String {
+  package static func nodeRules(for features: [Feature], in kind: DeploymentKind) -> String {
     let needs = (kind == .cluster ? Permission.cluster : []) + features.permissions(in: kind)
     // `userRules` allows these by their category.
     let covered =
@@ -22,7 +22,7 @@ extension Doctor {
   }
 
   /// The rules for the daemon's user on the sentinels, with those that these features need.
-  static func sentinelRules(for features: [Feature]) -> String {
+  package static func sentinelRules(for features: [Feature]) -> String {
     rules(sentinelUserRules, adding: features.permissions(in: .sentinel).filter(\.isForSentinels))
   }
 

@@ -25,6 +25,10 @@ package struct DeploymentFacts: Sendable, Equatable {
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
     package var mayPublishAsSentinel: Bool?
+    /// Whether the ACL rules of a node's default user allow writes; nil if unknown.
+    package var mayDefaultUserWrite: Bool?
+    /// A sentinel's `SENTINEL MYID`.
+    package var sentinelID: String?
     /// Why a node could not be asked for its permissions; nil where it was asked, or did not answer
     /// at all.
     package var permissionsNotAsked: String?
@@ -195,6 +199,8 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var forgottenSentinels: [Server] = []
   /// Those that watch another deployment's master of the same name. They are asked nothing.
   package var strangerSentinels: [Server] = []
+  /// Separate processes with the same ID. ``sentinels`` has only one of them.
+  package var clonedSentinels: [Server] = []
   /// How many sentinels `sentinel.addresses` names.
   package var seedCount = 0
   /// The master and its replicas.

@@ -3,7 +3,20 @@ import Failover
 
 // Whether a master that restarts with older data could overwrite its replicas.
 extension Doctor {
-  static let restartChecks: [Check] = [unguardedNodes]
+  static let restartChecks: [Check] = [skippedTransactions, unguardedNodes]
+
+  /// Redis replays its append-only file as the default user, and `EXEC` checks that user's rules.
+  private static let skippedTransactions: Check = { facts in
+    facts.reachableNodes.filter { $0.mayDefaultUserWrite == false && $0.info["aof_enabled"] == "1" }
+      .map {
+        Finding(
+          .warning, "aof-skips-transactions", $0.address,
+          "the default user has no permission to write",
+          "After a restart, Redis may skip the transactions and scripts in its append-only file. "
+            + "Once nothing logs in as that user, run ACL SETUSER default off ~* &* +@all, then "
+            + "CONFIG REWRITE or ACL SAVE.")
+      }
+  }
 
   private static let unguardedNodes: Check = { facts in
     guard facts.kind != .single else { return [] }

@@ -3,7 +3,8 @@
 // Whether the sentinels can perform a failover.
 extension Doctor {
   static let sentinelChecks: [Check] = [
-    sentinelCount, sentinelReach, sentinelMargin, forgotten, strangers, unheard, sentinelAnswers,
+    sharedID, sentinelCount, sentinelReach, sentinelMargin, forgotten, strangers, unheard,
+    sentinelAnswers,
     sentinelMasters,
     otherProcess, sentinelSight, sentinelPeers, peersNotAsked, tilt, sentinelHosts, quorum,
     agreement, downAfter, fastFailoverMargin, retryTime, scripts,
@@ -28,6 +29,19 @@ extension Doctor {
     ]
   }
 
+  private static let sharedID: Check = { facts in
+    sharedIDFinding(facts.clonedSentinels).map { [$0] } ?? []
+  }
+
+  package static func sharedIDFinding(_ clones: [DeploymentFacts.Server]) -> Finding? {
+    guard !clones.isEmpty else { return nil }
+    return Finding(
+      .critical, "sentinels-share-id", clones.map(\.address).joined(separator: ", "),
+      "these sentinels have the same ID, so they ignore each other",
+      "A used sentinel.conf or a machine image was copied. On all but one of them, stop the "
+        + "sentinel, delete the line `sentinel myid` from its file, and start it again.")
+  }
+
   private static let sentinelCount: Check = { facts in
     guard facts.masterName != nil else {
       return [
@@ -39,6 +53,7 @@ extension Doctor {
         )
       ]
     }
+    guard facts.clonedSentinels.isEmpty else { return [] }
     let count = facts.sentinels.count
     if count < 3 {
       return [
@@ -275,22 +290,29 @@ extension Doctor {
 
   private static let quorum: Check = { facts in
     facts.reachableSentinels.compactMap { sentinel -> Finding? in
-      guard let quorum = sentinel.number("quorum") else { return nil }
+      guard let quorum = sentinel.number("quorum"), facts.clonedSentinels.isEmpty else {
+        return nil
+      }
       let count = Int64(facts.sentinels.count)
       // Without a majority that answers, the silent ones have the finding.
       if quorum > count
         || quorum > Int64(facts.reachableSentinels.count) && facts.isSentinelMajorityReachable
       {
+        // With a lower quorum, sentinels that do not know each other would each promote a replica.
+        let fix =
+          if quorum <= count {
+            "Restore the missing sentinels."
+          } else if count < 3 {
+            "Run three sentinels with a quorum of 2. If they are running, check that they reach "
+              + "the master and that each has its own `sentinel myid`."
+          } else {
+            "Run SENTINEL SET \(facts.masterName ?? "") quorum \(count / 2 + 1) on every sentinel."
+          }
         return Finding(
           .critical, "quorum-unreachable", sentinel.address,
           "the quorum is \(quorum), but the number of reachable sentinels is "
             + "\(facts.reachableSentinels.count)",
-          "No failover can start. "
-            + (quorum <= count
-              ? "Restore the missing sentinels."
-              : "Run SENTINEL SET \(facts.masterName ?? "") quorum \(count / 2 + 1) on every "
-                + "sentinel.")
-        )
+          "No failover can start. \(fix)")
       }
       if quorum < 2, count > 1 {
         return Finding(
@@ -409,6 +431,14 @@ extension Doctor {
 }
 
 extension DeploymentFacts.Server {
+  /// The sentinels whose ID another process has too. One process may have several addresses.
+  package static func clones(among sentinels: [Self]) -> [Self] {
+    let known = sentinels.filter { $0.sentinelID != nil && $0.info["run_id"] != nil }
+    return known.filter { one in
+      known.contains { $0.sentinelID == one.sentinelID && $0.info["run_id"] != one.info["run_id"] }
+    }
+  }
+
   /// Whether this sentinel names the node as master, by the node's own address.
   fileprivate func names(_ node: Self) -> Bool {
     settings["ip"] == node.host && number("port") == Int64(node.port)

@@ -20,7 +20,7 @@ package struct ClusterMigration {
   private let shards: [Shard]
   /// The index in `shards` for each hash slot.
   private let owners: [Int]
-  private var keysByShard: [Int]
+  private var capacities: [Capacity] = []
   private var bytes: Int64 = 0
   private var renamedCount = 0
   private var libraries: [String: [UInt8]] = [:]
@@ -57,7 +57,7 @@ package struct ClusterMigration {
     self.shards = shards
     self.owners = owners.compactMap { $0 }
     reader = KeyReader(source, names: endpoints.keyNames)
-    keysByShard = shards.map { _ in 0 }
+    for shard in shards { capacities.append(try await Capacity(of: shard.server)) }
   }
 
   /// What the survey found, as lines of text.
@@ -70,7 +70,7 @@ package struct ClusterMigration {
       "  about \(size(bytes: bytes)), new names for \(counted(renamedCount, "key")) of Holdfast")
     if !libraries.isEmpty { lines.append("  function libraries: \(libraries.count)") }
     lines.append(hasEarlierCopy ? "Cluster, with an earlier copy to replace" : "Cluster")
-    for (shard, count) in zip(shards, keysByShard) {
+    for (shard, count) in zip(shards, capacities.map(\.keyCount)) {
       lines.append(
         "  \(shard.server.address) (\(shard.initial.product), "
           + "\(counted(shard.replicaCount, "replica"))) gets \(counted(count, "key"))")
@@ -162,7 +162,13 @@ package struct ClusterMigration {
         conflicts.addCollision(of: key, in: batch.database, with: other)
       }
       for copy in copies {
-        keysByShard[owner(of: copy.target)] += 1
+        let (index, size) = (owner(of: copy.target), batch.sizes[copy.source] ?? 0)
+        capacities[index].addKey(ofSize: size)
+        if capacities[index].needsDump(ofSize: size),
+          let record = try await reader.records(of: [copy], in: batch.database).first
+        {
+          capacities[index].addDump(record)
+        }
         if copy.target != copy.source { renamedCount += 1 }
         if !copy.isSupported { conflicts.addUnsupportedUserKey() }
       }
@@ -170,6 +176,7 @@ package struct ClusterMigration {
       return batch.keys.count
     }
     problems += conflicts.problems
+    problems += zip(shards, capacities).flatMap { $1.problems(of: $0.server.name) }
   }
 
   // MARK: The copy

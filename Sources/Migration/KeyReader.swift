@@ -20,6 +20,8 @@ struct KeyReader {
 
     let database: Int
     var keys: [[UInt8]] = []
+    /// Each key's `MEMORY USAGE`.
+    var sizes: [[UInt8]: Int64] = [:]
     var bytes: Int64 = 0
 
     /// A key that exceeds the limit gets a separate batch.
@@ -31,6 +33,7 @@ struct KeyReader {
           batches.append(Batch(database: database))
         }
         batches[batches.count - 1].keys.append(key)
+        batches[batches.count - 1].sizes[key] = size
         batches[batches.count - 1].bytes += size
       }
       return batches

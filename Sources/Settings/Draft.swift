@@ -1,7 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// Gives `holdfast init` the daemon's own parsers, without the checks for a complete configuration.
 package enum Draft {
+  /// A setting that a file contains, under its current name.
+  package struct Entry: Sendable, Equatable {
+    package let key: String
+    /// The value as YAML on one line.
+    package let value: String
+    package let isDefault: Bool
+  }
+
+  /// A file's valid settings and its problems, whether or not it is a complete configuration.
+  package static func read(file: String) -> (
+    settings: Settings, entries: [Entry], problems: [String]
+  ) {
+    var reader = Reader()
+    if Files.exists(file) { reader.read(file: file) }
+    reader.applyImplied()
+    let defaults = Settings()
+    let entries = KeyTable.current.compactMap { key -> Entry? in
+      guard reader.sources[key.id] != nil, let text = key.text(reader.settings) else { return nil }
+      let isDefault = text == key.text(defaults)
+      // An invalid value leaves the default in place.
+      if isDefault, reader.problems.contains(where: { $0.key == key.id }) { return nil }
+      return Entry(key: key.path, value: key.isList ? text : scalar(text), isDefault: isDefault)
+    }
+    return (reader.settings, entries, reader.problems.map(\.text))
+  }
+
+  /// Parses `host` or `host:port`.
+  package static func address(_ text: String, defaultPort: Int) -> NodeAddress? {
+    NodeAddress(written: text, defaultPort: defaultPort)
+  }
+
   /// The settings that one value implies, such as a URL's master name. Nil if the value is invalid.
   package static func settings(key: String, value: String) -> Settings? {
     var reader = Reader()

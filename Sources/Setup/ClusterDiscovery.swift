@@ -31,16 +31,25 @@ struct ClusterDiscovery {
     guard let (first, table) = tables.first else {
       throw SetupError("No node could be queried." + failures.map { "\n  \($0)" }.joined())
     }
+    for address in target.addresses where !tables.contains(where: { $0.address == address }) {
+      try target.checkUnreachable(address)
+    }
     let ids = Set(table.nodes.map(\.id))
     if let other = tables.first(where: { !ids.contains($0.table.myself?.id ?? "") }) {
       throw SetupError(
         "\(first) and \(other.address) are not in the same cluster. Check the addresses, or join "
           + "the nodes with 'redis-cli --cluster create'.")
     }
+    var nodes = table.nodes
+    // In a new cluster, a replica looks like a master without slots until its gossip arrives.
+    for (index, node) in nodes.enumerated() where node.slots.isEmpty && node.masterID == nil {
+      guard !node.isFailed, let address = node.address else { continue }
+      nodes[index].masterID = try? await self.table(at: address).myself?.masterID
+    }
     var servers = Servers()
     for master in table.nodes where !master.slots.isEmpty {
       guard let address = master.address else { continue }
-      let replicas = table.nodes.filter { $0.masterID == master.id && !$0.isFailed }
+      let replicas = nodes.filter { $0.masterID == master.id && !$0.isFailed }
       servers.shards.append((address, replicas.compactMap(\.address)))
     }
     guard !servers.shards.isEmpty else {

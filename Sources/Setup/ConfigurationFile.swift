@@ -63,7 +63,7 @@ struct ConfigurationFile {
     }
     guard mayReplace || Draft.isBlank(file: path) else {
       throw SetupError(
-        "\(path) already exists. Use --force to replace it (a backup is kept), or choose another "
+        "\(path) already exists. Use --force to update it (a backup is kept), or choose another "
           + "file with --output.")
     }
     return status
@@ -89,22 +89,8 @@ struct ConfigurationFile {
   /// Creates a file with the owner and mode of `model`. Without a model the file is world-readable
   /// whatever the umask: it contains no secret, and the daemon runs as another user.
   private func create(_ name: String, _ bytes: [UInt8], like model: stat?) throws(SetupError) {
-    let descriptor = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw failure(errno) }
-    defer { close(descriptor) }
-    var rest = bytes[...]
-    while !rest.isEmpty {
-      let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-      guard count > 0 else { break }
-      rest = rest.dropFirst(count)
-    }
-    guard rest.isEmpty, model.map({ fchown(descriptor, $0.st_uid, $0.st_gid) == 0 }) ?? true,
-      fchmod(descriptor, model.map { $0.st_mode & 0o7777 } ?? 0o644) == 0, fsync(descriptor) == 0
-    else {
-      let code = errno
-      unlink(name)
-      throw failure(code)
-    }
+    let mode = model.map { $0.st_mode & 0o7777 } ?? 0o644
+    guard createFile(name, bytes, mode: mode, ownerOf: model) else { throw failure(errno) }
   }
 
   private func failure(_ code: Int32) -> SetupError {

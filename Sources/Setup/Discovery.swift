@@ -55,7 +55,12 @@ struct Discovery {
     if mode == "sentinel", target.role == .redis {
       throw SetupError("\(address) is a sentinel, not a Redis. Use --sentinels.")
     }
-    target.role = mode == "sentinel" ? .sentinel : .redis
+    if target.isCluster, mode != "cluster" {
+      throw SetupError("\(address) is not a cluster node. Check the address and cluster-enabled.")
+    }
+    let role: SetupRequest.Role = mode == "sentinel" ? .sentinel : .redis
+    target.role = role
+    target.defaultPorts = [target.defaultPorts.contains(address.port) ? address.port : role.port]
     if target.role == .sentinel { return try await findSentinelServers() }
     guard target.master == nil else {
       throw SetupError("--master needs the sentinels' addresses, but \(address) is not a sentinel.")
@@ -76,12 +81,18 @@ struct Discovery {
   /// The first server that answers, and its mode: `sentinel`, `cluster` or `standalone`.
   private func identify() async throws(SetupError) -> (NodeAddress, String) {
     var failures: [String] = []
-    for address in target.addresses {
-      progress("Connecting to \(address)...")
-      do throws(SetupError) {
-        return (address, try await mode(of: address))
-      } catch {
-        failures.append(error.description)
+    var tried: Set<NodeAddress> = []
+    // A server that asks for a password shows that the port is right.
+    var isPortKnown = false
+    for port in target.defaultPorts where !isPortKnown {
+      for address in target.addresses(defaultPort: port) where tried.insert(address).inserted {
+        progress("Connecting to \(address)...")
+        do throws(SetupError) {
+          return (address, try await mode(of: address))
+        } catch {
+          failures.append(error.description)
+          if error.isLoginRefused { isPortKnown = true }
+        }
       }
     }
     throw SetupError("No server could be queried." + failures.map { "\n  \($0)" }.joined())
@@ -97,7 +108,9 @@ struct Discovery {
     do throws(SetupError) { return try await ask(anonymous) } catch { failure = error }
     guard failure.isLoginRefused else { throw failure }
     // Redis' password is not sent to a server that is evidently a sentinel.
-    if address.port == 26379 || target.master != nil { return try await ask(sentinels) }
+    if address.port == SetupRequest.Role.sentinel.port || target.master != nil {
+      return try await ask(sentinels)
+    }
     var rejections: [String] = []
     for prober in [sentinels, redis] where prober.hasPassword {
       do throws(SetupError) { return try await ask(prober) } catch {
@@ -139,8 +152,10 @@ struct Discovery {
   private mutating func findMaster() async throws(SetupError) -> (NodeAddress, [NodeAddress]) {
     progress("Querying \(counted(target.addresses.count, "sentinel"))...")
     var answers: [(sentinel: NodeAddress, reports: [Report])] = []
-    var failures: [String] = []
+    var failures: [(address: NodeAddress, text: String)] = []
+    var names: [String] { answers.flatMap(\.reports).map(\.name) }
     for address in target.addresses {
+      if target.isStrayWord(address), target.adoptMaster(address, among: names) { continue }
       do throws(SetupError) {
         answers.append((address, try await masters(at: address)))
         progress("  \(address): ok")
@@ -148,13 +163,16 @@ struct Discovery {
         // A sentinel that is down may come back, but a Redis server never becomes one.
         guard !error.isWrongServer else { throw error }
         progress("  \(address): failed")
-        failures.append(error.description)
+        failures.append((address, error.description))
       }
     }
     guard !answers.isEmpty else {
-      throw SetupError("No sentinel could be queried." + failures.map { "\n  \($0)" }.joined())
+      throw SetupError("No sentinel could be queried." + failures.map { "\n  \($0.text)" }.joined())
     }
-    warnings += failures.map { "Sentinel \($0)" }
+    for (address, text) in failures where !target.adoptMaster(address, among: names) {
+      try target.checkUnreachable(address)
+      warnings.append("Sentinel \(text)")
+    }
 
     let all = answers.flatMap(\.reports)
     let name = try masterName(among: Set(all.map(\.name)).sorted())

@@ -28,22 +28,29 @@ package struct Recommendation {
     let wanted = request.wantedFeatures(for: surveyed.kind)
     choices = Feature.recommended(for: surveyed.kind).map { feature in
       guard wanted.contains(feature) else {
-        let cause = request.declined.contains(feature) ? feature : feature.prerequisite ?? feature
-        return Choice(feature: feature, isOn: false, text: "\(feature.title): \(cause.option).")
+        let reason = request.reasonAgainst(feature) ?? feature.option
+        return Choice(feature: feature, isOn: false, text: "\(feature.title): \(reason).")
       }
       guard let obstacle = Self.obstacle(to: feature, surveyed) else {
         let text = "\(feature.title) \(feature.tradeOff) (\(feature.option))"
+        return Choice(feature: feature, isOn: true, text: text)
+      }
+      // A replica that is down for a moment must not cost a running deployment its durability.
+      if request.previous.isOn(feature) == true {
+        let text = "\(feature.title) stays on, although \(obstacle). (\(feature.option))"
         return Choice(feature: feature, isOn: true, text: text)
       }
       return Choice(feature: feature, isOn: false, text: "\(feature.title): \(obstacle).")
     }
     guard surveyed.kind != .single else { return }
     var facts = surveyed
-    facts.waitMilliseconds = Settings().gateway.proxy.waitMilliseconds
+    let previous = request.previous.settings
+    facts.waitMilliseconds = previous.gateway.proxy.waitMilliseconds
     facts.usesFastFailover = features.contains(.fastFailover)
     facts.repointsReplicas = features.contains(.repointing)
     facts.hostLossMilliseconds =
-      features.contains(.hostLoss) ? HostLossTiming.recommendedMilliseconds : 0
+      features.contains(.hostLoss)
+      ? max(previous.hostLossMilliseconds, HostLossTiming.recommendedMilliseconds) : 0
     facts.isDurabilityReplicated = features.contains(.durability)
     facts.isExactlyOnce = features.contains(.exactlyOnce)
 
@@ -61,7 +68,9 @@ package struct Recommendation {
   /// A feature that merely lacks a permission stays on, because it works as soon as that is
   /// granted. It is left off if it would make writes fail.
   private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
-    if feature == .durability, let obstacle = facts.inSyncObstacle { return obstacle }
+    if feature == .durability, let obstacle = facts.inSyncObstacle {
+      return facts.syncingReplicas.isEmpty ? obstacle : "\(obstacle) while replicas are syncing"
+    }
     if feature == .exactlyOnce {
       if obstacle(to: .durability, facts) != nil { return "it needs in-sync durability" }
       if facts.nodes.contains(where: { $0.info["redis_version"]?.hasPrefix("6.") == true }) {
@@ -112,7 +121,11 @@ package struct Recommendation {
         "Holdfast's ACL user cannot run \(denied.withoutDuplicates.joined(separator: ", ")). "
           + "Grant the permissions as shown below.")
     }
-    if facts.promotableReplicaCountMin == 0 {
+    if !facts.syncingReplicas.isEmpty {
+      warnings.append(
+        "These replicas have not finished syncing: \(facts.syncingReplicas.joined(separator: ", ")). "
+          + "Check their logs, and repeat this command with --force once they have.")
+    } else if facts.promotableReplicaCountMin == 0 {
       warnings.append(
         "\(facts.cluster == nil ? "The master" : "A shard") has no connected replica that can be "
           + "promoted, so it cannot fail over. Add two replicas.")
@@ -122,11 +135,15 @@ package struct Recommendation {
 }
 
 extension SetupRequest {
-  /// The recommended features, without those that the options turn off.
+  /// The recommended features, without those that the options or the previous file turn off.
   func wantedFeatures(for kind: DeploymentKind) -> [Feature] {
-    Feature.recommended(for: kind).filter {
-      !declined.contains($0) && $0.prerequisite.map(declined.contains) != true
-    }
+    Feature.recommended(for: kind).filter { reasonAgainst($0) == nil }
+  }
+
+  fileprivate func reasonAgainst(_ feature: Feature) -> String? {
+    if declined.contains(feature) { return feature.option }
+    if previous.isOn(feature) == false { return "the file turns off \(feature.key)" }
+    return feature.prerequisite.flatMap(reasonAgainst)
   }
 }
 

@@ -8,6 +8,8 @@ package struct SetupRequest: Sendable {
   /// The two kinds of server. The raw value is the configuration section and the options' prefix.
   package enum Role: String, Sendable {
     case sentinel, redis
+
+    var port: Int { self == .sentinel ? 26379 : 6379 }
   }
 
   package struct Login: Sendable {
@@ -46,6 +48,8 @@ package struct SetupRequest: Sendable {
   package var addresses: [String]
   /// What the addresses are, or nil to ask the server.
   package var role: Role?
+  /// Whether the addresses must be nodes of a cluster.
+  package var isCluster = false
   package var master: String?
   package var sentinel = Login()
   package var redis = Login()
@@ -58,6 +62,7 @@ package struct SetupRequest: Sendable {
 
   /// `redis.addressMap` of the file that is replaced.
   var addressMap = AddressMap()
+  var previous = PreviousSettings()
 
   package init(addresses: [String]) { self.addresses = addresses }
 

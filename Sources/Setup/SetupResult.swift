@@ -10,6 +10,8 @@ package struct SetupResult {
   package let path: String
   /// Where the previous file was saved.
   package let backup: String?
+  /// The socket of a daemon that runs without systemd.
+  package let listen: String?
   package let warnings: [String]
   package let recommendation: Recommendation
 }
@@ -22,6 +24,11 @@ extension SetupRequest {
     let file = try ConfigurationFile(output, mayReplace: replacesConfiguration)
     var request = self
     request.addressMap = try AddressMap(file: file.path)
+    request.previous = PreviousSettings(file: file.path)
+    // Only the units read /etc/holdfast, and they provide the socket themselves.
+    if listen == nil, !absolutePath(output).hasPrefix("/etc/holdfast/") {
+      request.listen = request.previous.socket
+    }
     return try await request.write(file, progress: progress)
   }
 
@@ -32,8 +39,8 @@ extension SetupRequest {
     let servers = try await discovery.run()
     let survey = Survey(
       self, sentinels: discovery.sentinels, redis: discovery.redis, target: discovery.target)
-    let recommendation = Recommendation(
-      await survey.facts(about: servers), request: self, usesTLS: discovery.target.usesTLS)
+    let facts = try await survey.settledFacts(about: servers, progress: progress)
+    let recommendation = Recommendation(facts, request: self, usesTLS: discovery.target.usesTLS)
     let text = ConfigurationText(
       request: self, target: discovery.target, features: recommendation.features
     ).yaml
@@ -51,9 +58,10 @@ extension SetupRequest {
       }
     }
     return SetupResult(
-      path: absolutePath(output), backup: backup,
+      path: absolutePath(output), backup: backup, listen: listen.map(absolutePath),
       warnings: discovery.warnings + recommendation.warnings + sandboxWarnings
-        + permissionWarnings(configuration: file.path),
+        + permissionWarnings(configuration: file.path)
+        + previous.warnings(after: PreviousSettings(file: file.path)),
       recommendation: recommendation)
   }
 

@@ -3,6 +3,7 @@ import Doctor
 import Failover
 import RESP
 import Monitor
+import Wording
 
 /// Collects the facts that decide which features a deployment supports. It changes nothing.
 struct Survey: Sendable {
@@ -10,6 +11,8 @@ struct Survey: Sendable {
 
   /// How many servers are queried at a time.
   private static let concurrencyMax = 32
+  /// Redis delays a first sync by five seconds.
+  private static let syncTimeout = Duration.seconds(15)
   private static let parameters =
     ["replica-priority", "min-replicas-to-write"] + ClusterFacts.parameters
 
@@ -27,7 +30,26 @@ struct Survey: Sendable {
       + request.wantedFeatures(for: target.kind).permissions(in: target.kind)
   }
 
-  func facts(about servers: Servers) async -> DeploymentFacts {
+  /// Gives replicas time to finish their sync. Throws if the sentinels cannot work together.
+  func settledFacts(
+    about servers: Servers, progress: (String) -> Void
+  ) async throws(SetupError) -> DeploymentFacts {
+    var result = await facts(about: servers)
+    if let finding = Doctor.sharedIDFinding(DeploymentFacts.Server.clones(among: result.sentinels))
+    {
+      throw SetupError("\(finding.subject): \(finding.title). \(finding.advice)")
+    }
+    guard !result.syncingReplicas.isEmpty else { return result }
+    progress("Waiting for \(counted(result.syncingReplicas.count, "replica")) to finish syncing...")
+    let deadline = ContinuousClock.now + Self.syncTimeout
+    while !result.syncingReplicas.isEmpty, .now < deadline {
+      try? await Task.sleep(for: .seconds(1))
+      result = await facts(about: servers)
+    }
+    return result
+  }
+
+  private func facts(about servers: Servers) async -> DeploymentFacts {
     var facts = DeploymentFacts()
     facts.masterName = target.master
     if target.isCluster {
@@ -60,9 +82,19 @@ struct Survey: Sendable {
   }
 
   private func ask(sentinel address: NodeAddress) async -> Server {
-    await ask(
+    var server = await ask(
       address, sentinels, settings: [["SENTINEL", "MASTER", target.master ?? ""]],
       permissions.filter(\.isForSentinels))
+    // One connection for both, because an address may lead to several sentinels.
+    if server.failure == nil,
+      let replies = try? await sentinels.ask(
+        [["INFO", "server"], ["SENTINEL", "MYID"]], at: address
+      ).replies
+    {
+      server.info["run_id"] = replies.first?.infoField("run_id")
+      server.readSentinelID(replies.last)
+    }
+    return server
   }
 
   private func ask(node address: NodeAddress) async -> Server {
@@ -93,5 +125,14 @@ struct Survey: Sendable {
       server.failure = error.description
     }
     return server
+  }
+}
+
+extension DeploymentFacts {
+  /// The replicas that answer, but do not follow their master's stream yet.
+  var syncingReplicas: [String] {
+    nodes.filter {
+      $0.failure == nil && $0.role == "slave" && $0.info["master_link_status"] == "down"
+    }.map(\.address)
   }
 }

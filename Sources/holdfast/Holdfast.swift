@@ -21,7 +21,10 @@ struct Holdfast: AsyncParsableCommand {
     groupedSubcommands: [
       CommandGroup(
         name: "Setup",
-        subcommands: [Init.self, Config.self, Reload.self, Cluster.self, Doctor.self, Version.self]),
+        subcommands: [
+          Generate.self, Init.self, Config.self, Reload.self, Cluster.self, Doctor.self,
+          Version.self,
+        ]),
       CommandGroup(
         name: "Monitoring",
         subcommands: [

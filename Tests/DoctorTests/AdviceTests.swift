@@ -98,6 +98,12 @@ struct AdviceTests {
     #expect(finding.advice.contains(Doctor.userRules))
   }
 
+  @Test func neverAdvisesAQuorumOfOne() {
+    var facts = DeploymentFacts.healthy
+    facts.sentinels.removeLast(2)
+    #expect(!Doctor.examine(facts).contains { $0.advice.contains("quorum 1") })
+  }
+
   /// Who follows the examples, and who follows the doctor, do the same.
   @Test func theExamplesHaveWhatIsAdvised() throws {
     let redis = try Project.text("config/redis.conf.example")

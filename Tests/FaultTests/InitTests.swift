@@ -68,10 +68,13 @@ struct InitTests {
       try await Self.expectWorkingDaemon(folder, lab)
       try await Self.run([list], in: folder, status: 1, "--force")
       try await Self.run([first, "--force"], in: folder, status: 0, "You listed 1 of 3 sentinels")
+      #expect(folder.read(Self.file).contains("path: \(socket)\n"))
 
       let monitor = ["SENTINEL", "MONITOR", "cache", "127.0.0.1", "\(lab.initialMaster.port)", "2"]
       try #require(try await lab.sentinels[0].query(monitor) == .simple("OK"))
       try await Self.run([list, "--force"], in: folder, status: 1, "--master:\n  cache\n  shop")
+      try await Self.run([list, "shop", "--force"], in: folder, status: 0, "the master 'shop'")
+      #expect(!folder.read(Self.file).contains("- shop"))
 
       await lab.sentinels[2].kill()
       let url = "redis+sentinel://\(list)/shop/2"
@@ -81,6 +84,25 @@ struct InitTests {
       try await Self.run([url, "--force"], in: folder, status: 1, "Cannot connect to the master")
       for sentinel in lab.sentinels { await sentinel.kill() }
       try await Self.run([url, "--force"], in: folder, status: 1, "No sentinel could be queried")
+    }
+  }
+
+  @Test("It waits for a replica's full sync, and then turns durability on")
+  func waitsForSync() async throws {
+    try await Topology.with(Self.options { $0.replicas = 2 }) { lab in
+      let (master, replica) = (lab.initialMaster, lab.nodes[1])
+      for (node, command) in [
+        (master, "CONFIG SET repl-diskless-sync yes"),
+        (master, "CONFIG SET repl-diskless-sync-delay 4"),
+        (replica, "REPLICAOF NO ONE"), (replica, "REPLICAOF 127.0.0.1 \(master.port)"),
+      ] {
+        try #require(
+          try await node.query(command.split(separator: " ").map { String($0) }) == .okay)
+      }
+      try await eventually("a second replica") {
+        try await master.info("replication")["connected_slaves"] == "2"
+      }
+      try await Self.run([lab.sentinelList], in: TestDirectory(), status: 0, "on   In-sync")
     }
   }
 

@@ -42,6 +42,14 @@ struct RecommendationTests {
     #expect(result.choices.allSatisfy { $0.text.contains("Cost: ") && $0.text.contains("--no-") })
   }
 
+  @Test func unfinishedSyncIsNamedInsteadOfMissingReplicas() {
+    let result = recommend { facts in
+      for index in 1...2 { facts.nodes[index].info["master_link_status"] = "down" }
+    }
+    #expect(result.warnings.contains { $0.contains("not finished syncing: n2:2, n3:2") })
+    #expect(!result.warnings.contains { $0.contains("Add two replicas") })
+  }
+
   @Test(arguments: 0..<32) func theDaemonAcceptsEveryCombinationOfOptions(bits: Int) throws {
     let declined = Set(Feature.allCases.enumerated().filter { bits >> $0.0 & 1 == 1 }.map(\.1))
     var request = SetupRequest(addresses: ["a", "b"])

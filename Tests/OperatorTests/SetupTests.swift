@@ -20,6 +20,15 @@ struct SetupTests {
       (["redis+sentinel://a"], "a:26379", .sentinel, nil, 0, false),
       (["redis://a:1", "redis://b:2"], "a:1 b:2", nil, nil, 0, false),
       (["rediss://a/3"], "a:6379", nil, nil, 3, true), (["a"], "a:26379", nil, nil, 0, false),
+      (["sentinel://a/2;sentinel://b/2"], "a:26379 b:26379", .sentinel, nil, 2, false),
+      (["redis-sentinel://a,b:1/2#main"], "a:26379 b:1", .sentinel, "main", 2, false),
+      (["rediss-sentinel://a?sentinelMasterId=m"], "a:26379", .sentinel, "m", 0, true),
+      (["redis+sentinel://a,b/7"], "a:26379 b:26379", .sentinel, "7", 0, false),
+      (["a:1,b:2/main"], "a:1 b:2", .sentinel, "main", 0, false),
+      (["a:1,b:2,serviceName=main"], "a:1 b:2", .sentinel, "main", 0, false),
+      (["[('a', 1), ('b', 2)]"], "a:1 b:2", nil, nil, 0, false),
+      (["[[::1]:1, [::2]]"], "[::1]:1 [::2]:26379", nil, nil, 0, false),
+      (["redis+cluster://a,b"], "a:6379 b:6379", .redis, nil, 0, false),
     ] as [([String], String, SetupRequest.Role?, String?, Int, Bool)])
   func addressesAreReadAsTheDaemonReadsThem(
     given: [String], addresses: String, role: SetupRequest.Role?, master: String?, database: Int,
@@ -33,6 +42,7 @@ struct SetupTests {
 
   @Test(arguments: [
     "redis://:hunter2@a", "redis://a?password=hunter2", "hunter2://a", "a:hunter2", "", ",",
+    "a,password=hunter2", "redis://a/1,redis://b/2", "redis://a,rediss://b", "main/a:1,b:2",
   ]) func aBadAddressIsNotQuoted(address: String) throws {
     let error = try #require(throws: SetupError.self) {
       try Target(SetupRequest(addresses: [address]))
@@ -83,6 +93,16 @@ struct SetupTests {
     #expect(try AddressMap(file: folder.write("new.yaml", yaml)).entries == ["[::2]:1=b:2"])
     let invalid = try folder.write("invalid.yaml", "redis:\n  addressMap: [a]\n")
     #expect(throws: SetupError.self) { try AddressMap(file: invalid) }
+  }
+
+  @Test func addressWithoutPortMayBeSentinelOrRedis() throws {
+    #expect(try Target(SetupRequest(addresses: ["a", "b"])).defaultPorts == [26379, 6379])
+  }
+
+  @Test func unreachableStrayWordIsRejected() throws {
+    let target = try Target(SetupRequest(addresses: ["a:1", "mymastr"]))
+    try target.checkUnreachable(target.addresses[0])
+    #expect(throws: SetupError.self) { try target.checkUnreachable(target.addresses[1]) }
   }
 
   @Test func aSystemdCredentialIsNotNamedAsAFile() throws {

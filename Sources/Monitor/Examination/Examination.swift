@@ -45,6 +45,10 @@ extension DeploymentFacts.Server {
     mayPublishAsSentinel = forgery.text == "OK"
   }
 
+  package mutating func readSentinelID(_ reply: RESPValue?) {
+    if case .bulk? = reply { sentinelID = reply?.text }
+  }
+
   /// - Parameter end: The certificate's expiry in seconds since 1970; nil without TLS.
   mutating func readCertificate(end: Int?) {
     certificateDaysLeft = end.map {
@@ -78,6 +82,7 @@ extension TopologyMonitor {
     ("EVAL", ["EVAL", "return 1", "0"]),
     ("EVALSHA", ["EVALSHA", String(repeating: "0", count: 40), "0"]),
   ]
+  private static let defaultUserTrial = ["ACL", "DRYRUN", "default", "SET", trialKey, "x"]
   private static let forgery = ["PUBLISH", "__sentinel__:hello", "x"]
   /// The commands that sentinels use to promote or reconfigure a node (`sentinel.c`,
   /// `sentinelSendSlaveOf`). Our user does not need permission for them, but they must exist.
@@ -133,6 +138,7 @@ extension TopologyMonitor {
       }
     }
     facts.sentinels = DeploymentFacts.Server.distinct(counted)
+    facts.clonedSentinels = DeploymentFacts.Server.clones(among: sentinels)
     return facts
   }
 
@@ -171,7 +177,11 @@ extension TopologyMonitor {
     do {
       let (replies, end) = try await ask(
         Dialer(sentinel: address, .operators, configuration, group),
-        [["INFO"], ["SENTINEL", "MASTER", name], ["SENTINEL", "CKQUORUM", name]])
+        [
+          ["INFO"], ["SENTINEL", "MASTER", name], ["SENTINEL", "CKQUORUM", name],
+          ["SENTINEL", "MYID"],
+        ])
+      report.readSentinelID(replies[3])
       report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
       report.readCertificate(end: end)
       report.info["role"] = "sentinel"
@@ -204,7 +214,8 @@ extension TopologyMonitor {
     do {
       let (replies, end) = try await ask(
         Dialer(node: address, .operators, configuration, group),
-        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]] + queries + trials)
+        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"], Self.defaultUserTrial] + queries
+          + trials)
       report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
       report.readCertificate(end: end)
       if case .error = replies[1] {
@@ -218,7 +229,11 @@ extension TopologyMonitor {
         let login = [master["masteruser"] ?? "", password].filter { !$0.isEmpty }
         report.masterPasswordRefusal = await masterPasswordRefusal(login, at: others)
       }
-      for reply in replies.dropFirst(3).prefix(queries.count) {
+      switch replies[3] {
+      case .error: break
+      case let verdict: report.mayDefaultUserWrite = verdict.text == "OK"
+      }
+      for reply in replies.dropFirst(4).prefix(queries.count) {
         for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
         if case .error(let text) = reply { report.settingsRefusal = text }
       }

@@ -72,6 +72,9 @@ struct Init: AsyncParsableCommand {
   var addresses: [String] = []
   @Option(help: ArgumentHelp("Comma-separated sentinels, instead of <address>.", valueName: "list"))
   var sentinels: [String] = []
+  @Option(
+    help: ArgumentHelp("Comma-separated cluster nodes, instead of <address>.", valueName: "list"))
+  var cluster: [String] = []
   @Option(help: ArgumentHelp("A single Redis, instead of <address>.", valueName: "address"))
   var redis: String?
   @Option(
@@ -84,17 +87,22 @@ struct Init: AsyncParsableCommand {
       "The socket for apps, if you run the daemon without systemd.", valueName: "path"),
     completion: .file())
   var listen: String?
-  @Flag(help: "Replace an existing configuration. A backup is kept.") var force = false
+  @Flag(help: "Update an existing configuration. Its other settings and a backup are kept.")
+  var force = false
   @OptionGroup(title: "Features") var features: Features
   @OptionGroup(title: "Authentication") var logins: Logins
   @OptionGroup(title: "TLS") var encryption: Encryption
   @OptionGroup(visibility: .private) var common: Common
 
+  private var addressLists: [[String]] {
+    [addresses, sentinels, cluster, redis.map { [$0] } ?? []]
+  }
+
   func validate() throws {
-    guard [!addresses.isEmpty, !sentinels.isEmpty, redis != nil].count(where: { $0 }) == 1 else {
+    guard addressLists.count(where: { !$0.isEmpty }) == 1 else {
       throw ValidationError(
-        "Specify the sentinels' addresses, the cluster nodes' addresses, a URL, --sentinels or "
-          + "--redis (exactly one of these).")
+        "Specify the sentinels' addresses, the cluster nodes' addresses, a URL, --sentinels, "
+          + "--cluster or --redis (exactly one of these).")
     }
     guard common.passwordFile == nil else {
       throw ValidationError("Use --redis-password-file or --sentinel-password-file with init.")
@@ -117,8 +125,9 @@ struct Init: AsyncParsableCommand {
   }
 
   var request: SetupRequest {
-    var request = SetupRequest(addresses: addresses + sentinels + (redis.map { [$0] } ?? []))
-    request.role = redis != nil ? .redis : sentinels.isEmpty ? nil : .sentinel
+    var request = SetupRequest(addresses: addressLists.flatMap { $0 })
+    request.isCluster = !cluster.isEmpty
+    request.role = redis != nil || request.isCluster ? .redis : sentinels.isEmpty ? nil : .sentinel
     request.master = master
     request.sentinel = .init(
       username: logins.sentinelUsername, passwordFile: logins.sentinelPasswordFile)
@@ -154,7 +163,7 @@ struct Init: AsyncParsableCommand {
     put(Self.summary(result.recommendation))
     for warning in result.warnings { warn("warning: \(clean(warning))") }
     let steps = Self.nextSteps(
-      file: result.path, listen: listen.map(absolutePath),
+      file: result.path, listen: result.listen,
       serverCommands: result.recommendation.serverCommands)
     put("\nNext steps:\n" + steps)
   }

@@ -11,9 +11,11 @@ struct ClusterExampleTests {
     try Project.text("config/\(example).conf.example").split(separator: "\n").map(String.init)
   }
 
-  /// The example without its network settings, which the lab chooses.
+  /// The example without its network settings and directory, which the lab chooses.
   private static func nodeSettings() throws -> [String] {
-    try lines(of: "redis-cluster").filter { !$0.hasPrefix("port ") && !$0.hasPrefix("bind ") }
+    try lines(of: "redis-cluster").filter { line in
+      !["port ", "bind ", "dir "].contains { line.hasPrefix($0) }
+    }
   }
 
   /// The examples' ACL user `holdfast`, whose password is `CHANGE-ME`.

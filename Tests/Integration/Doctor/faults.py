@@ -7,12 +7,13 @@ import dataclasses
 import os
 import shutil
 import signal
+import subprocess
 import time
 import typing
 
 import resp
 import topology
-from deployment import NAME
+from deployment import HOSTS, NAME
 
 
 @dataclasses.dataclass
@@ -60,6 +61,20 @@ def login_at_stranger(deployment, doctor):
     doctor(deployment)
     asked = other.ask("INFO", "commandstats")
     return "doctor has logged in at the other deployment's node" if b"cmdstat_acl" in asked else ""
+
+
+def cloned_sentinels(deployment):
+    deployment.strangers = deployment.sentinels
+    deployment._id = lambda sentinel: "a" * 40
+
+
+def init_with_clones(deployment, _):
+    logins = [f"--{role}-{option}" for role in ("redis", "sentinel")
+              for option in ("username=holdfast", f"password-file={deployment.password}")]
+    done = subprocess.run([topology.holdfastd_program().removesuffix("d"), "init", *HOSTS, *logins,
+                           "--output", f"{deployment.folder}/init.yaml"],
+                          capture_output=True, text=True, timeout=60, check=False)
+    return "" if done.returncode == 1 and "same ID" in done.stderr else f"init missed the shared ID: {done.stderr}"
 
 
 def redis_for_sentinel(deployment):
@@ -248,6 +263,9 @@ FAULTS = (
     Fault("no password, and protected mode", ("not-serving", "protected-mode"), "Set a password on", protected),
     Fault("a default user without a password", ("default-user-open",), "ACL SETUSER default off",
           lambda d: d.replicas[0].set("user default", "on nopass ~* &* +@all")),
+    Fault("a default user without permissions", ("aof-skips-transactions",), "default off ~* &* +@all",
+          lambda d: d.replicas[0].set("user default", "off")),
+    Fault("cloned sentinels", ("sentinels-share-id",), "sentinel myid", cloned_sentinels, harm=init_with_clones),
     Fault("two sentinels", ("sentinels-too-few",), "Run three", lambda d: d.sentinels.pop()),
     Fault("quorum 1", ("quorum-one",), "quorum 2", quorum(1)),
     Fault("quorum 4 of 3", ("quorum-unreachable",), "quorum 2", quorum(4)),

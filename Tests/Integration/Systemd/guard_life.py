@@ -51,6 +51,15 @@ class GuardedLab(Lab):
                    lambda: self.ask(PORT, "ROLE")[0] == b"slave" and self.ask(PORT, "EXISTS", key), 60)
 
 
+def check_examples():
+    for example, unit, name in [("redis", "redis-server@a", "redis-a"), ("redis-cluster", "redis-server@b", "redis-b"),
+                                ("sentinel", "redis-sentinel", "sentinel")]:
+        shell("install -d -o redis /var/lib/redis /etc/redis\n"
+              f"install -o redis -m 640 {Path(__file__).parent}/{example}.conf.example /etc/redis/{name}.conf\n"
+              f"systemctl start {unit}; systemctl stop {unit}; rm -rf /var/lib/redis/*")
+    print("ok the example files start under Debian's units")
+
+
 def check(lab):
     seeds = " ".join(f"{HOST}:{port}" for port in SENTINEL_PORTS)
     shell(re.sub(r"(10\.0\.0\.\d:26379 )+", f"{seeds} --redis-password-file /etc/redis/password ", SETUP))
@@ -82,6 +91,7 @@ def check(lab):
 def main():
     lab = GuardedLab(PASSWORD)
     try:
+        check_examples()
         lab.start()
         # Only the guard and this test may cause a failover.
         lab.set_timeout(600_000)

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+
+/// Creates a file that must not exist yet. A failure sets `errno` and leaves no file behind.
+func createFile(_ path: String, _ bytes: [UInt8], mode: mode_t, ownerOf model: stat? = nil) -> Bool
+{
+  let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+  guard descriptor >= 0 else { return false }
+  var rest = bytes[...]
+  while !rest.isEmpty {
+    let count = rest.withUnsafeBytes { write(descriptor, $0.baseAddress, $0.count) }
+    guard count > 0 else { break }
+    rest = rest.dropFirst(count)
+  }
+  let isOwned = model.map { fchown(descriptor, $0.st_uid, $0.st_gid) == 0 } ?? true
+  let isComplete =
+    rest.isEmpty && isOwned && fchmod(descriptor, mode) == 0 && fsync(descriptor) == 0
+  let code = errno
+  close(descriptor)
+  if !isComplete { unlink(path) }
+  errno = code
+  return isComplete
+}

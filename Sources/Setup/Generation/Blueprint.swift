@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Glibc
+import RESP
+
+/// A new deployment on three hosts: its addresses and its fresh credentials.
+package struct Blueprint {
+  struct Passwords {
+    let admin = randomToken()
+    let holdfastAtNodes = randomToken()
+    let holdfastAtSentinels = randomToken()
+    let replication = randomToken()
+    let sentinelAtNodes = randomToken()
+    let betweenSentinels = randomToken()
+  }
+
+  struct Node {
+    let id = randomToken()
+    let address: NodeAddress
+    let shard: Int
+    let isMaster: Bool
+  }
+
+  package static let defaultMaxMemory = "2gb"
+  static let masterName = "mymaster"
+
+  package let hosts: [String]
+  let isCluster: Bool
+  let maxMemory: String
+  let passwords = Passwords()
+  /// Every host has a node of each shard, and at most one master.
+  let nodes: [Node]
+
+  package init(hosts given: [String], isCluster: Bool, maxMemory: String) throws(SetupError) {
+    let words = given.flatMap { $0.split { $0 == "," || $0.isWhitespace } }
+    let hosts = words.compactMap { Self.canonicalIP(String($0)) }
+    guard hosts.count == words.count else {
+      throw SetupError(
+        "Pass each host's own IP address, without a port. Host names are not accepted, because "
+          + "failovers would then depend on DNS.")
+    }
+    guard hosts.count == 3, Set(hosts).count == 3 else {
+      throw SetupError("Pass the addresses of three different hosts.")
+    }
+    let size = maxMemory.lowercased()
+    guard size.hasSuffix("mb") || size.hasSuffix("gb"), let count = UInt32(size.dropLast(2)),
+      count > 0
+    else { throw SetupError("--maxmemory must be a size such as 512mb or 4gb.") }
+    self.hosts = hosts
+    self.isCluster = isCluster
+    self.maxMemory = "\(count)\(size.suffix(2))"
+    nodes = (0..<(isCluster ? hosts.count : 1)).flatMap { shard in
+      hosts.map { host in
+        let address = NodeAddress(host: host, port: SetupRequest.Role.redis.port + shard)
+        return Node(address: address, shard: shard, isMaster: host == hosts[shard])
+      }
+    }
+  }
+
+  func nodeFile(_ node: Node) -> String {
+    let sections =
+      isCluster
+      ? [Templates.clusterNode, Templates.memoryTuning, Templates.usersAndTLS] : [Templates.node]
+    var file = ServerFile(sections.joined(separator: "\n\n"))
+    file.set("port", "\(node.address.port)")
+    file.set("bind", Self.bound(node.address.host))
+    file.set("dir", dataDirectory(of: node))
+    file.set("maxmemory", maxMemory)
+    file.set("replica-announce-ip", node.address.host)
+    // With Sentinel, `CLIENT UNPAUSE` shortens the guard's handover.
+    file.enable(
+      user: "holdfast", password: passwords.holdfastAtNodes,
+      adding: [isCluster ? Templates.clusterRules : "+client|unpause"])
+    file.enable(user: "replica", password: passwords.replication)
+    file.set("masteruser", "replica")
+    file.set("masterauth", passwords.replication)
+    file.enable(user: "admin", password: passwords.admin)
+    file.enable(user: "default")
+    if isCluster {
+      file.set("cluster-announce-ip", node.address.host)
+    } else {
+      file.enable(user: "sentinel", password: passwords.sentinelAtNodes)
+      if !node.isMaster { file.set("replicaof", "\(hosts[0]) \(node.address.port)") }
+    }
+    return file.text
+  }
+
+  func sentinelFile(on host: String) -> String {
+    let name = Self.masterName
+    var file = ServerFile(Templates.sentinel)
+    file.set("bind", Self.bound(host))
+    file.set("sentinel monitor", "\(name) \(hosts[0]) \(SetupRequest.Role.redis.port) 2")
+    file.set("sentinel announce-ip", host)
+    file.set("sentinel auth-user", "\(name) sentinel")
+    file.set("sentinel auth-pass", "\(name) \(passwords.sentinelAtNodes)")
+    file.set("requirepass", passwords.betweenSentinels)
+    file.enable(user: "holdfast", password: passwords.holdfastAtSentinels)
+    file.set("sentinel sentinel-user", "default")
+    file.set("sentinel sentinel-pass", passwords.betweenSentinels)
+    return file.text
+  }
+
+  /// A node's first `nodes.conf`. Unlike `redis-cli --cluster create`, it guarantees the placement,
+  /// and lets the cluster form whichever host starts first.
+  func clusterState(of own: Node) -> String {
+    let masters = nodes.filter(\.isMaster)
+    func firstSlot(_ shard: Int) -> Int { shard * HashSlot.count / masters.count }
+    let lines = (masters + nodes.filter { !$0.isMaster }).map { node -> String in
+      let (port, shard) = (node.address.port, node.shard)
+      let myself = node.id == own.id ? "myself," : ""
+      let role = node.isMaster ? "master -" : "slave \(masters[shard].id)"
+      let slots = node.isMaster ? " \(firstSlot(shard))-\(firstSlot(shard + 1) - 1)" : ""
+      return "\(node.id) \(node.address.host):\(port)@\(port + 10_000) \(myself)\(role) 0 0 "
+        + "\(shard + 1) connected\(slots)\n"
+    }
+    return lines.joined() + "vars currentEpoch \(masters.count) lastVoteEpoch 0\n"
+  }
+
+  func dataDirectory(of node: Node) -> String {
+    "/var/lib/redis" + (isCluster ? "/\(node.address.port)" : "")
+  }
+
+  /// Other interfaces stay closed, because a cluster's bus has no password.
+  private static func bound(_ host: String) -> String {
+    host.hasPrefix("127.") ? host : "\(host) 127.0.0.1"
+  }
+
+  private static func canonicalIP(_ text: String) -> String? {
+    let family = text.contains(":") ? AF_INET6 : AF_INET
+    var bytes = [UInt8](repeating: 0, count: 16)
+    var buffer = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
+    guard inet_pton(family, text, &bytes) == 1, bytes.contains(where: { $0 != 0 }),
+      inet_ntop(family, bytes, &buffer, socklen_t(INET6_ADDRSTRLEN)) != nil
+    else { return nil }
+    return String(decoding: buffer.prefix { $0 != 0 }.map { UInt8($0) }, as: UTF8.self)
+  }
+}
+
+/// 160 bits from the system's secure generator, in the form of a cluster node's ID.
+private func randomToken() -> String {
+  (0..<40).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
+}

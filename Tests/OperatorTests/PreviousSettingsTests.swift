@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Settings
+import TestSupport
+import Testing
+
+@testable import Setup
+
+/// What `holdfast init --force` does with the settings of the file that it replaces.
+struct PreviousSettingsTests {
+  private static let servers = "sentinel: {addresses: [a, b], master: m}\n"
+
+  /// Rewrites a file for a deployment without replicas, and checks that the result is valid.
+  private func rewrite(
+    _ text: String, address: String = "a,b/m", declining declined: Set<Feature> = []
+  ) throws -> (settings: Settings, warnings: [String]) {
+    let folder = try TestDirectory()
+    var request = SetupRequest(addresses: [address])
+    request.declined = declined
+    request.previous = PreviousSettings(file: try folder.write("old.yaml", text))
+    let target = try Target(request)
+    var facts = DeploymentFacts()
+    facts.masterName = target.master
+    let features = Recommendation(facts, request: request, usesTLS: false).features
+    let path = try folder.write(
+      "new.yaml", ConfigurationText(request: request, target: target, features: features).yaml)
+    return (
+      try Settings.load(file: path, environment: [:], flags: []),
+      request.previous.warnings(after: PreviousSettings(file: path))
+    )
+  }
+
+  @Test func keepsSettingsInEverySpelling() throws {
+    let text = """
+      sentinel: {addresses: 'redis+sentinel://a,b/m/3'}
+      sessions: {prefix: 'shop:'}
+      commands: {open: [FLUSHDB, CONFIG SET]}
+      repairs: {tombstonePrefixes: ['a, b:', '#']}
+      advanced: {limits: {clients: 777}}
+      failover: {hasten: refused, hostLossMilliseconds: 1500, repointReplicas: false}
+      durability: {mode: replicated, replicas: all}
+      """
+    let (settings, warnings) = try rewrite(text)
+    #expect(warnings == [])
+    #expect(settings.hostLossMilliseconds == 1500 && !settings.repointsReplicas)
+  }
+
+  @Test func keepsEveryKeyOfAFullListing() throws {
+    let folder = try TestDirectory()
+    let listing = try Settings.explain(
+      file: folder.write("f.yaml", Self.servers), environment: [:], flags: [])
+    #expect(try rewrite(listing).warnings == [])
+  }
+
+  @Test func keepsDurabilityWhileReplicasAreDownUnlessDeclined() throws {
+    let text = Self.servers + "durability: {mode: replicated, replicas: in-sync}"
+    #expect(try rewrite(text).settings.durability.isInSync)
+    #expect(
+      try rewrite(text, declining: [.durability]).warnings.contains(
+        "Removed durability.mode, which was replicated."))
+  }
+
+  @Test(arguments: [
+    ("redis: {username: ann}", "a,b/m", "Removed redis.username, which was ann."),
+    ("redis: {database: 1}", "a,b/m/2", "Changed redis.database from 1 to 2."),
+    ("failover: {fastFailover: true}", "redis://a", "Removed failover.fastFailover"),
+    ("", "redis+cluster://a", "Removed sentinel.master"),
+    ("sessions: {prefx: a}", "a,b/m", "unknown key sessions.prefx"),
+    ("limits: {clients: many}", "a,b/m", "limits.clients: invalid value"),
+  ]) func namesEachSettingThatIsNotKept(text: String, address: String, warning: String) throws {
+    let warnings = try rewrite(Self.servers + text, address: address).warnings
+    #expect(warnings.contains { $0.contains(warning) }, "\(warnings)")
+  }
+}
