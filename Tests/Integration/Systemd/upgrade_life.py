@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The part of the upgrade test that runs inside the box, as root."""
 import os
+import re
+import subprocess
 import sys
+from pathlib import Path
 
 import resp
 from cluster_topology import ClusterTopology
@@ -68,6 +71,40 @@ def upgrade_under_load(configuration):
     return sum(load.rounds.values())
 
 
+def downgrade_under_load():
+    """Follows guides/downgrade.md, beginning with a setting that the older release does not know."""
+    check, install = re.findall(r"(?s)```sh\n(.*?)```", Path(HERE, "downgrade.md").read_text("utf-8"))
+
+    def follow(block):
+        # The empty line keeps the configuration if dpkg asks.
+        return subprocess.run(["bash", "-ec", f'sudo() {{ "$@"; }}\n{block}'], input=b"\n", cwd=HERE, timeout=120,
+                              env={**os.environ, "package": "old.deb"}, capture_output=True, check=False).returncode
+
+    file = Path(CONFIGURATION)
+    configuration, new_pid = file.read_text("ascii"), main_pid()
+    file.write_text(f"{configuration}failover:\n  slowReads: fail\n", "ascii")
+    expect(follow(check), 78)
+    file.write_text(configuration, "ascii")
+    expect(follow(check), 0)
+    with connect() as client, Load() as load:
+        session = client.call("SESSION.CREATE", "data", "USER", "kept")[0]
+        wait_for_progress(load)
+        expect(follow(install), 0)
+        wait_until("the older daemon", lambda: state() == ("active", "running") and main_pid() != new_pid, 60)
+        wait_for_progress(load)
+        expect(client.call("SESSION.GET", session)[0], b"data")
+    output("holdfast", "status")
+    assert not load.failures, list(load.failures.values())
+
+
+def empty(servers):
+    """The apps count from 1."""
+    for port in servers.ports:
+        with resp.Connection((HOST, port), timeout=30) as node:
+            if node.call("ROLE")[0] == b"master":
+                node.call("FLUSHALL")
+
+
 def main():
     failures = 0
     for name, start in (("Sentinel", start_sentinel), ("a cluster", start_cluster)):
@@ -78,15 +115,16 @@ def main():
                 # On a busy machine, replicas can take longer than the default timeout.
                 rounds = upgrade_under_load(f"{backend}durability:\n  mode: {mode}\n  timeoutMilliseconds: 4000\n")
                 print(f"ok    {what}: no failed request in {rounds} rounds", flush=True)
+                what = f"a downgrade under load on {name}, with {mode} durability"
+                empty(servers)
+                downgrade_under_load()
+                print(f"ok    {what}", flush=True)
             except (AssertionError, OSError, RuntimeError, resp.ErrorReply) as error:
                 failures += 1
                 print(f"FAIL  {what}: {error!r}")
                 print(output("journalctl", "--no-pager", "-n", "40", "-u", SERVICE, check=False), flush=True)
             output("dpkg", "--purge", "holdfast", seconds=120)
-            for port in servers.ports:
-                with resp.Connection((HOST, port), timeout=30) as node:
-                    if node.call("ROLE")[0] == b"master":
-                        node.call("FLUSHALL")
+            empty(servers)
         servers.stop()
     return 1 if failures else 0
 

@@ -3,6 +3,20 @@ import DequeModule
 import RESP
 
 // An app's script is retried only if its source or a probe shows that Redis rejected it.
+//
+// The limits of these retries:
+// - After `SCRIPT FLUSH`, a failed `EVALSHA` is retried with its script. It keeps its `NOSCRIPT` in
+//   a transaction, if a later write of its pipeline has run, or sometimes if another worker or host
+//   loads the script first.
+// - A script can imitate a temporary rejection or a cluster error after writing. Holdfast retries
+//   it only if its source or a harmless probe shows that the error is real. If Redis' state changes
+//   before the probe, the app gets the rejection, or `UNCERTAIN` for a cluster error.
+// - A script without a `#!lua` line can publish before Redis rejects its first write. It is not
+//   retried after `READONLY`, `NOREPLICAS` or `MISCONF` if its source is unknown or contains
+//   `publish`, or if an argument is `PUBLISH`.
+// - Redis runs `PUBLISH` and read-only scripts even while it rejects writes, so an earlier write of
+//   the same pipeline can fail with `NOMASTER`. To avoid that, the first `PUBLISH` after a write
+//   waits for the write's reply.
 extension ErrorHandler {
   /// How long scripts are sent with their probes after a rejection or a change of the master.
   private static let probeAheadMilliseconds: Int64 = 2_000
