@@ -60,10 +60,10 @@ extension Upstream {
     lacksDescriptors =
       pool.dedicated[.blocking] >= configuration.leasesMax && context.host.lacksDescriptors()
     let needed = neededSpareCount
-    let size = pool.poolSize(of: sparesMax, at: now)
-    while !context.drain.isActive,
-      pool.spareCount < needed || pool.spareCount + pool.dedicated.total < size, mayAddSpare
-    { connect(pool.make(.spare, for: self)) }
+    let size = context.drain.isActive ? 0 : pool.poolSize(of: sparesMax, at: now)
+    while pool.spareCount < needed || pool.spareCount + pool.dedicated.total < size, mayAddSpare {
+      connect(pool.make(.spare, for: self))
+    }
   }
 
   /// At most one budget's worth of spares connects at a time, which the reserved descriptors cover.
@@ -74,8 +74,10 @@ extension Upstream {
   }
 
   private var neededSpareCount: Int {
-    let waiting = waiters.dedicatedLinks.count(where: admits) + waiters.count(.moving)
-    return max(waiting, min(1, sparesMax))
+    let waiting = waiters.dedicatedLinks.count(where: admits)
+    // A transaction that has begun cannot be handed over, so it connects even during a shutdown.
+    if context.drain.isActive { return waiting }
+    return max(waiting + waiters.count(.moving), min(1, sparesMax))
   }
 
   func admits(_ claim: DedicatedClaim) -> Bool {

@@ -6,6 +6,14 @@ import Testing
 
 /// What a client's lanes cost. `{b}`, `{c}` and `{a}` are on the shards 0, 1 and 2.
 @Suite struct LaneTests {
+  @Test func aTransactionGetsAConnectionDuringAShutdown() {
+    let cluster = FakeCluster()
+    let (rig, client) = (cluster.rig, cluster.rig.connect())
+    #expect(rig.send(client, "MULTI", "INCR {a}") == ["+OK", "+QUEUED"])
+    rig.worker.drain(handOversMax: 10, nowMilliseconds: rig.now)
+    #expect(rig.send(client, "EXEC") == ["[:1]"])
+  }
+
   @Test func unusedLanesAreReleased() {
     let cluster = FakeCluster()
     let (rig, client) = (cluster.rig, cluster.rig.connect())
