@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The host loss labs as an operator has them: services that can be restarted, and a file from `holdfast init`."""
+import contextlib
 import os
 import re
 import socket
@@ -120,7 +121,12 @@ class OperatedLab(HostLab):
 
     def promote(self, node):
         """Makes a cluster's replica the master of its shard."""
-        expect("CLUSTER FAILOVER", self.terminal.run(NODES.promote, self.app_host, node=node.address), "OK\n")
+        def is_promoted():
+            expect("CLUSTER FAILOVER", self.terminal.run(NODES.promote, self.app_host, node=node.address), "OK\n")
+            with contextlib.suppress(RuntimeError):
+                return poll("a promotion", lambda: node.ask("ROLE")[0] == b"master", seconds=6)
+
+        poll(f"the election of {node.name}", is_promoted)
         shard = next(index for index, nodes in enumerate(self.shards) if node in nodes)
         poll(f"the promotion of {node.name}", lambda: self.settled_master(shard) is node)
 

@@ -58,8 +58,8 @@ def run_single(name, check):
         try:
             lab.start_replicated()
             check(lab)
-        except (RuntimeError, OSError, resp.ErrorReply, subprocess.SubprocessError):
-            result["problem"] = traceback.format_exc()
+        except (RuntimeError, OSError, resp.ErrorReply, subprocess.SubprocessError) as error:
+            result.update(problem=traceback.format_exc(), summary=f": {error!r:.200}")
         if result or os.environ.get("HOLDFAST_LAB_KEEP") == "1":
             result["logs"] = str(LOGS / re.sub(r"\W+", "-", f"runbook {name}"))
             lab.save_logs(Path(result["logs"]))
@@ -94,7 +94,8 @@ def main():
     for index, output in children.run_concurrently(commands, JOBS):
         result = json.loads(output) if output else {"problem": "the lab crashed; see above", "seconds": 0}
         failed += "problem" in result
-        print(f"{'FAILED' if 'problem' in result else 'passed'}  {result['seconds']:5.1f} s  {names[index]}",
+        print(f"{'FAILED' if 'problem' in result else 'passed'}  {result['seconds']:5.1f} s  {names[index]}"
+              + result.get("summary", ""),
               *(f"        {key}: {result[key]}" for key in ("problem", "logs") if key in result), sep="\n", flush=True)
     print(f"FAILED: {failed} of {len(names)} cases" if failed
           else f"{len(names)} case(s) passed ({time.monotonic() - began:.0f} s)")
