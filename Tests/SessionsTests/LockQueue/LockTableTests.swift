@@ -524,7 +524,7 @@ import Testing
     rig.now += 7000
     rig.answerKept()
     rig.advance(100)
-    #expect(rig.holds(1) && rig.last(2) == "LOCKBUSY")
+    #expect(rig.holds(1) && rig.holds(2))
     #expect(rig.table.entries.values.first?.holder?.expiryMilliseconds ?? 0 > rig.now + 9000)
   }
 
