@@ -82,6 +82,12 @@ extension DedicatedCommands {
         return handleInFailedTransaction(client, index, arguments, false)
       }
       guard upstream.maySend(.background, of: client) else { return upstream.awaitWrites(client) }
+      // While the cluster is down, queuing the commands again would fail. The lookup outlasts that.
+      if configuration.cluster != nil, let attempt = client.pinned.queuedCommands?.attempt,
+        upstream.stamps.finding(of: attempt) == nil
+      {
+        return upstream.awaitMaster(client)
+      }
       return pin(client, index, arguments, frame)
     }
     let commands = client.pinned.queuedCommands?.all ?? []

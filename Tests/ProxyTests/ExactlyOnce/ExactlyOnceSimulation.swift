@@ -144,7 +144,7 @@ final class ExactlyOnceSimulation {
     let shard = MasterView(
       generation: UInt64(masters.count),
       address: NodeAddress(host: "127.0.0.1", port: master.server.port),
-      runID: master.server.runID, state: .serving(isProvisional: false), replicaCount: 2,
+      runID: master.server.runID, state: .serving(isProvisional: isProvisional), replicaCount: 2,
       heardMilliseconds: rig.now)
     rig.worker.clusterChanged(
       ClusterView(shards: [shard], slots: Self.slots), nowMilliseconds: rig.now)

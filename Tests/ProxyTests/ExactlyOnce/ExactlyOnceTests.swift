@@ -10,6 +10,12 @@ import Testing
     TestRun.seeds(1...(TestRun.isFull ? 60 : 20), exploring: 2000)
   }
 
+  private static func makeCluster() -> FakeCluster {
+    FakeCluster {
+      ($0.durability, $0.isExactlyOnce) = (.replicated(.count(1), timeoutMilliseconds: 1000), true)
+    }
+  }
+
   @Test(arguments: [false, true]) func aCrashCausesNoError(isCluster: Bool) {
     for seed in Self.seeds {
       let simulation = ExactlyOnceSimulation(seed: seed, isCluster: isCluster)
@@ -56,6 +62,25 @@ import Testing
     #expect(!new.server.store.executed.contains("PUBLISH c m"))
   }
 
+  @Test(arguments: [["INCR {a}"], ["MULTI", "INCR {a}", "EXEC"]])
+  func aRetryWaitsWhileTheClusterIsDown(commands: [String]) {
+    let cluster = Self.makeCluster()
+    let (rig, client) = (cluster.rig, cluster.rig.connect())
+    rig.send(client, "MULTI", "GET {a}", "EXEC")
+    cluster.masters[2].isFrozen = true
+    rig.push(client, Rig.bytes(commands))
+    rig.pump()
+    cluster.kill(2)
+    cluster.isDown = true
+    cluster.promote(2)
+    cluster.publish()
+    rig.advance(500, step: 50)
+    #expect(client.replies().count == commands.count - 1)
+    cluster.isDown = false
+    rig.advance(500, step: 50)
+    #expect(client.replies() == [commands.count == 1 ? ":1" : "[:1]"])
+  }
+
   /// The old master migrates a key with the write, and its replica receives neither event.
   @Test(
     arguments: [
@@ -63,9 +88,7 @@ import Testing
     ],
     [true, false])
   func aWriteThatWasMigratedIsNotRepeated(commands: [String], isSlotClosed: Bool) {
-    let cluster = FakeCluster {
-      ($0.durability, $0.isExactlyOnce) = (.replicated(.count(1), timeoutMilliseconds: 1000), true)
-    }
+    let cluster = Self.makeCluster()
     let (rig, client, old) = (cluster.rig, cluster.rig.connect(), cluster.masters[2])
     let replicated = old.store.values
     old.isHoldingWaits = true
