@@ -33,6 +33,9 @@ struct KeyConversion {
     var isHash = false
   }
 
+  /// Exactly-once mode has this key in every database. Only a running daemon needs its stamps.
+  private static let stampsKey = Array("holdfast:stamps".utf8)
+
   let names: ClusterKeyNames
   /// The source's clock, as the attachment time of keys that have none.
   let nowMilliseconds: Int64
@@ -50,6 +53,7 @@ struct KeyConversion {
   /// - Parameter items: The items of each of the key's ``reads(for:role:)``; empty for a key that
   ///   is missing or has another type.
   func copies(of key: [UInt8], role: ClusterKeyNames.Role, items: [[IndexItem]]) -> [KeyCopy] {
+    guard key != Self.stampsKey else { return [] }
     let (own, other) = (items.first ?? [], items.dropFirst().first ?? [])
     let unchanged = KeyCopy(source: key, target: key)
     // Without an attached key, it is an index of native sessions or belongs to an app.

@@ -33,6 +33,10 @@ struct MigrationTests {
     #expect(copies(name, in: 2, [name: items(["k2:a": "1"])]) == unchanged)
   }
 
+  @Test func exactlyOnceStampsAreNotCopied() {
+    #expect(copies("holdfast:stamps", in: 0).isEmpty && copies("holdfast:stamps", in: 1).isEmpty)
+  }
+
   @Test func bothKeyFormatsMergeIntoOneIndex() throws {
     let stored = [
       "p:user:ann:keys": items(["k0:a": "1", "k2:a": "2"]),
