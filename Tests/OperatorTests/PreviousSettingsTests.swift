@@ -35,7 +35,7 @@ struct PreviousSettingsTests {
       sentinel: {addresses: 'redis+sentinel://a,b/m/3'}
       sessions: {prefix: 'shop:'}
       commands: {open: [FLUSHDB, CONFIG SET]}
-      repairs: {tombstonePrefixes: ['a, b:', '#']}
+      repairs: {tombstonePrefixes: ['a,b:', '#']}
       advanced: {limits: {clients: 777}}
       failover: {hasten: refused, hostLossMilliseconds: 1500, repointReplicas: false}
       durability: {mode: replicated, replicas: all}
