@@ -16,8 +16,9 @@ sys.path.insert(0, str(HERE / "../Drivers"))
 from topology import PROJECT, wait_until  # noqa: E402
 
 PACKAGES = Path(os.environ["packages"])  # noqa: SIM112
-PAGE = Path(PROJECT, "Sources/Documentation/guides/walkthrough.md")
-PREPARE, SENTINEL, CLUSTER, INSTALL, CHECK, REBOOT, SPREAD, SETTLE = re.findall(r"(?s)```sh\n(.*?)```", PAGE.read_text())
+PAGE = Path(PROJECT, "Sources/Documentation/guides/walkthrough.md").read_text()
+PREPARE, SENTINEL, CLUSTER, INSTALL, CHECK, REBOOT, SPREAD, SETTLE = re.findall(r"(?s)```sh\n(.*?)```", PAGE)
+PROVISION = "apt-get update; apt-get -y install openssh-server sudo; systemctl enable --now ssh"
 STEP_SECONDS = 600
 BRIDGE_PORTS = itertools.count()
 
@@ -40,7 +41,8 @@ class Host:
     def boot(self) -> None:
         (self.disk / "pid").write_text("")
         self.box = subprocess.Popen(
-            [HERE / "box", HERE / "install-host", "sleep", "infinity"], stdin=subprocess.DEVNULL, start_new_session=True,
+            [HERE / "box", HERE / "install-host", "sleep", "infinity"],
+            stdin=subprocess.DEVNULL, start_new_session=True,
             env={**os.environ, "BOX_DISK": str(self.disk), "BOX_SECONDS": "1800", "number": str(self.number),
                  "network": f"/proc/{os.getpid()}/ns/net", "port": f"port{next(BRIDGE_PORTS)}"})
         self.pid = wait_until("a booted host", lambda: (self.disk / "pid").read_text().strip(), 90)
@@ -79,7 +81,7 @@ def check_refusals(app: Host) -> None:
 
 
 def follow(first: Host, app: Host, is_cluster: bool) -> None:
-    shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), f"/proc/{app.pid}/root/srv/deploy")
+    shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), Path("/proc", app.pid, "root", "srv/deploy"))
     app.run(PREPARE + (CLUSTER if is_cluster else SENTINEL) + INSTALL)
     check_doctor("doctor finds nothing after the installation", app)
 
@@ -108,7 +110,7 @@ def main(topology: str) -> None:
             for number in range(1, 5):
                 hosts.append(Host(number))
                 stack.callback(hosts[-1].stop)
-                hosts[-1].run("apt-get update\napt-get -y install openssh-server sudo\nsystemctl enable --now ssh", "root")
+                hosts[-1].run(PROVISION, user="root")
             follow(hosts[0], hosts[3], is_cluster)
         except (RuntimeError, subprocess.SubprocessError) as error:
             print(f"FAIL  {error}", flush=True)
