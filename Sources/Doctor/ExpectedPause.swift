@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// How long writes wait after each kind of failure, in milliseconds. These are estimates from the
 /// benchmarks, on a local network.
@@ -16,6 +17,7 @@ package struct ExpectedPause: Equatable {
   let lostHost: Int64?
   let hungProcess: Int64?
   private let waitMilliseconds: Int64
+  private let redundancy: Redundancy
 
   /// Returns nil if no failover is possible. A feature counts only if it is on and can work.
   package init?(_ facts: DeploymentFacts) {
@@ -24,6 +26,7 @@ package struct ExpectedPause: Equatable {
     func works(_ feature: Feature) -> Bool {
       facts.features.contains(feature) && facts.deniedPermissions(of: feature).isEmpty
     }
+    redundancy = facts.redundancy
     let isCluster = facts.cluster != nil
     let timeout = facts.serverTimeout?.milliseconds
     let silent = timeout.map { isCluster ? $0 * 3 / 2 + 1000 : $0 + 2500 }
@@ -45,7 +48,13 @@ package struct ExpectedPause: Equatable {
     lostHost = works(.hostLoss) ? min(detected, silent ?? detected) : silent
   }
 
+  /// Completes "a pause of".
   package var text: String {
+    guard case .atRisk(let reason, let advice) = redundancy else { return estimates }
+    return "indefinite length, because \(reason). \(advice) After that, expect \(estimates)"
+  }
+
+  private var estimates: String {
     func time(_ milliseconds: Int64?) -> String {
       guard let milliseconds else { return "the servers' timeout" }
       let tenths = (milliseconds + 50) / 100

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// What is known about a deployment. What is nil or empty is not known, and not judged.
 package struct DeploymentFacts: Sendable, Equatable {
@@ -150,6 +151,8 @@ package struct DeploymentFacts: Sendable, Equatable {
 
   /// The present outage; nil while a master is used.
   package var outage: Outage?
+  /// What `holdfast status` says about the loss of a host; nil without a daemon.
+  package var reportedRedundancy: Redundancy?
   /// Why the apps' requests are failing now. Each part is the host or node concerned.
   package var failingRequests: [Trouble] = []
   /// How many files the daemon may have open; nil if unknown.

@@ -42,6 +42,8 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
     host.contains(":") || host.utf8.allSatisfy { (0x30...0x39).contains($0) || $0 == 0x2e }
   }
 
+  package var isLoopback: Bool { host.hasPrefix("127.") || host == "::1" || host == "localhost" }
+
   /// `host:port`, an IPv6 literal in brackets.
   public var description: String {
     host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"

@@ -276,6 +276,8 @@ public struct NodeIdentity: Hashable, Sendable {
   package var replicas: [ConnectedReplica] = []
   /// For a master, the offset of the first byte that it can still send in a partial resync.
   package var backlogOffset: UInt64 = 0
+  /// For a master, whether `min-replicas-to-write` is set.
+  package var needsReplicas = false
   /// For a replica, `replica-priority` and `replica-announced`.
   package var priority = 100
   package var isAnnounced = true

@@ -153,6 +153,8 @@ public struct TrackerStatus: Sendable, Equatable {
 
   /// The shards of a cluster; nil with Sentinel or a fixed node.
   package var cluster: ClusterStatus?
+  /// Nil for a fixed node.
+  package var layout: ServerLayout?
   /// The accumulated downtime.
   public var availability = Availability()
   /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.

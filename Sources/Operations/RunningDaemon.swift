@@ -18,7 +18,8 @@ package struct RunningDaemon: Sendable {
   let samples = SessionSamples()
   let recorder = TrafficRecorder()
   let certificates = CertificateWatch()
-  let clusterTimeout = ClusterTimeoutCache()
+  let clusterTimeout = ServerSettingCache()
+  let minReplicas = ServerSettingCache()
   let version: String
   let commit: String
   private let started = ContinuousClock.now
@@ -82,6 +83,7 @@ package struct RunningDaemon: Sendable {
   /// Asks all parts. Throws when the daemon is stopping.
   func snapshot() async throws -> Snapshot {
     var snapshot = Snapshot()
+    snapshot.minReplicasToWrite = await minReplicasToWrite()
     snapshot.version = version
     snapshot.commit = commit
     snapshot.hostName = Self.hostName
@@ -89,6 +91,7 @@ package struct RunningDaemon: Sendable {
     snapshot.uptimeSeconds = started.duration(to: .now).components.seconds
     snapshot.nowMilliseconds = TopologyMonitor.nowMilliseconds
     snapshot.settings = live.current
+    snapshot.unappliedSettings = live.unapplied
     snapshot.counts = try await gateway.statistics()
     snapshot.monitor = monitor.status.including(snapshot.counts.connectionProblem)
     snapshot.traffic = try await gateway.traffic()

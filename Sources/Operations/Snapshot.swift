@@ -19,6 +19,9 @@ struct Snapshot: Sendable {
   /// The current time on the monitor's clock.
   var nowMilliseconds: Int64 = 0
   var settings = Settings()
+  var unappliedSettings = UnappliedSettings()
+  /// Nil if unset or unknown.
+  var minReplicasToWrite: Int?
   var monitor = TrackerStatus()
   var counts = WorkerStatistics()
   /// The error with which the master is currently rejecting commands, if any.

@@ -103,7 +103,9 @@ struct RecommendedSetupTests {
         #expect(!second.contains("redis-cli"), "\(second)")
         let findings = try await user.ask("doctor", daemon)
         #expect(!findings.contains("-denied]"), "\(findings)")
-        #expect(findings.contains("expected pause: about 0.7 s for a crash"), "\(findings)")
+        try await eventually("doctor's promise", every: 500) {
+          try await user.ask("doctor", daemon).contains("expected pause: about 0.7 s for a crash")
+        }
         try await eventually("a status without the warning") {
           try await !user.ask("status", daemon).contains("WARNING")
         }

@@ -22,6 +22,8 @@ struct ReferenceTests {
       .init(address: node, id: nil, isReachable: true, master: node, configEpoch: 1)
     ]
     snapshot.monitor.cluster = .sample
+    snapshot.monitor.layout = ServerLayout(
+      isCluster: true, voters: .init(ready: [], knownCount: 0), shards: [])
     snapshot.traffic = Traffic(commandCount: 0)
     snapshot.links = [
       UpstreamView(

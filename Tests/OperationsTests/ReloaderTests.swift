@@ -44,6 +44,21 @@ struct ReloaderTests {
     var lastEvent: Event? { events.entries(since: 0, count: 1).last?.event.kind }
   }
 
+  @Test func theStatusNamesSettingsThatAreNotInEffect() async throws {
+    let rig = try Rig("pool: {shards: 2}\n")
+    #expect(rig.live.unapplied.warnings == [])
+    try rig.change("pool: {shards: 3}\nfailover: {waitMilliseconds: 7}\n")
+    #expect(rig.live.unapplied.needReload == ["failover.waitMilliseconds"])
+    _ = await rig.reloader().reload(askedBy: "uid 7")
+    var snapshot = Snapshot()
+    snapshot.unappliedSettings = rig.live.unapplied
+    let warning = "Changes to pool.workers are not in effect yet. Restart holdfastd."
+    #expect(snapshot.status.dictionary?["warnings"] == .array([.text(warning)]))
+    #expect(Health(snapshot).warnings == [warning])
+    try rig.change("pool: {shards: 2}\nfailover: {waitMilliseconds: 7}\n\n")
+    #expect(rig.live.unapplied.warnings == [])
+  }
+
   @Test func appliesReloadableSettingsAndListsThoseNeedingRestart() async throws {
     let rig = try Rig("pool: {shards: 2}\n")
     try rig.change("pool: {shards: 3}\nfailover: {waitMilliseconds: 7}\n")

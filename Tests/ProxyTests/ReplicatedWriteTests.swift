@@ -30,6 +30,16 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func latencyIncludesTheWaitForReplicas() {
+    let rig = rig(Self.lonelyMaster())
+    let client = rig.connect()
+    rig.push(client, "SET a 1")
+    rig.pump()
+    rig.advance(1_000)
+    let writes = rig.worker.traffic.classes[Int(TrafficClass.write.rawValue)]
+    #expect(writes.count == 1 && writes.sumMicroseconds >= 300_000)
+  }
+
   /// What a client reads first, it takes for older.
   @Test func messageDoesNotOvertakeHeldReply() {
     let master = Self.lonelyMaster()

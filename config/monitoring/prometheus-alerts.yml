@@ -111,6 +111,31 @@ groups:
             replication and the log on each replica.
           runbook: "troubleshooting.md in the manual, section HoldfastNoReplica"
 
+      - alert: HoldfastAtRisk
+        # Long enough for a host to reboot. HoldfastNoMaster covers an outage.
+        expr: holdfast_redundant == 0 unless holdfast_master_serving == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: losing one Redis host could stop writes"
+          description: >-
+            Requests are served, but do not restart any Redis host. `holdfast status` shows the reason and the fix.
+          runbook: "troubleshooting.md in the manual, section HoldfastAtRisk"
+
+      - alert: HoldfastDurabilityDiffers
+        # Hosts with redis.address may each have their own Redis, and do not export holdfast_redundant.
+        expr: >-
+          count by (job, name) (count by (job, name, mode, replicas, min_replicas, exactly_once)
+          (holdfast_durability_info and on (job, instance) holdfast_redundant)) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Hosts use different durability settings for {{ or $labels.name $labels.job }}"
+          description: >-
+            A failover can lose the writes of the hosts with weaker settings. Compare holdfast_durability_info, and run
+            `holdfast status` on the hosts that differ.
+          runbook: "troubleshooting.md in the manual, section HoldfastDurabilityDiffers"
+
       - alert: HoldfastWritesUnprotected
         # Every failover leaves the new master without a replica for a moment.
         expr: holdfast_trouble{part="durability.replicas"} > 0
@@ -251,7 +276,7 @@ groups:
           summary: "{{ $labels.instance }}: p99 Redis latency is above 100 ms"
           description: >-
             Run `holdfast top` on the host and SLOWLOG GET on the master. If no command is slow, test the network with
-            `redis-cli --latency`.
+            `redis-cli --latency`. If only writes are slow, check the replicas too.
           runbook: "troubleshooting.md in the manual, section HoldfastSlow"
 
       - alert: HoldfastLoginSpike

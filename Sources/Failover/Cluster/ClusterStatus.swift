@@ -49,6 +49,8 @@ package struct ClusterStatus: Sendable, Equatable {
   package var foreignAddresses: Set<NodeAddress> = []
   /// Whether the cluster is gone, and the seeds lead to one that an operator can accept.
   package var awaitsAcceptance = false
+  /// Whether any shard has a master, even one that replies `CLUSTERDOWN`.
+  package var hasVerifiedMaster = false
 
   /// The shards that own slots.
   package var owners: [Shard] { shards.filter { !$0.slots.isEmpty } }
@@ -64,19 +66,21 @@ package struct ClusterStatus: Sendable, Equatable {
 extension ClusterTracker {
   /// One view for the whole cluster, which is serving if every shard with slots is. It has no
   /// address, and its generation is the sum of the shards' generations. Failover counts as
-  /// impossible if it is for every unavailable shard.
+  /// impossible if it is for every shard without a master.
   package var overallView: MasterView {
     let owners = view.shards.indices.filter { table[$0]?.slots.isEmpty == false }
-    let waiting = owners.filter { !view.shards[$0].isServing }
+    let waiting = owners.filter { !reportedView(ofShard: $0).isServing }
+    // A shard without a master explains why the others reply `CLUSTERDOWN`.
+    let masterless = waiting.filter { !view.shards[$0].isServing }
     var overall = MasterView.initial
     overall.generation = view.shards.reduce(0) { $0 + $1.generation }
     overall.replicaCount = owners.map { view.shards[$0].replicaCount }.min() ?? 0
-    if let first = waiting.first {
+    if let first = masterless.first ?? waiting.first {
       let others = waiting.count > 1 ? " (\(waiting.count) of \(owners.count) shards wait)" : ""
       let reason =
         unacceptedReason
-        ?? "shard \(first): \(view.shards[first].unavailableReason ?? "")\(others)"
-      let isImpossible = waiting.allSatisfy { view.shards[$0].isHopeless }
+        ?? "shard \(first): \(reportedView(ofShard: first).unavailableReason ?? "")\(others)"
+      let isImpossible = !masterless.isEmpty && masterless.allSatisfy { view.shards[$0].isHopeless }
       overall.state = isImpossible ? .hopeless(reason: reason) : .waiting(reason: reason)
     } else if owners.isEmpty {
       overall.state = .waiting(reason: view.shards[0].unavailableReason ?? "no slot is assigned")
@@ -84,6 +88,16 @@ extension ClusterTracker {
       overall.state = .serving(isProvisional: false)
     }
     return overall
+  }
+
+  /// A shard as apps experience it. Workers keep using a master that replies `CLUSTERDOWN`, because
+  /// their retries are the first to notice its recovery.
+  private func reportedView(ofShard index: Int) -> MasterView {
+    var shard = view.shards[index]
+    if shard.isServing, shard.shardReplicas?.isClusterDown == true, let address = shard.address {
+      shard.state = .waiting(reason: "\(address) reports that the cluster is down (CLUSTERDOWN)")
+    }
+    return shard
   }
 
   package var status: TrackerStatus {
@@ -102,7 +116,9 @@ extension ClusterTracker {
     var status = TrackerStatus(
       view: overallView, configEpoch: shards.map(\.epoch).max() ?? 0,
       failoversHastened: fastFailover.count, isMaintained: fastFailover.maintenance == .marked)
+    cluster.hasVerifiedMaster = cluster.owners.contains { view.shards[$0.index].isServing }
     status.cluster = cluster
+    status.layout = ServerLayout(self, cluster)
     status.cluster?.halfOpenSlots = view.halfOpenSlots
     status.awaited = awaited(cluster)
     let unassigned = cluster.unassignedSlotCount
@@ -140,7 +156,8 @@ extension ClusterTracker {
           : "the other masters to mark it as failed (after cluster-node-timeout)"
       return "\(address) to recover, or \(alternative)"
     }
-    return nil
+    let isUncovered = cluster.servingShardCount == 0 && cluster.unassignedSlotCount > 0
+    return isUncovered ? "all hash slots to be assigned (redis-cli --cluster fix)" : nil
   }
 
   private func status(ofSeed seed: NodeAddress) -> ClusterStatus.UnusableSeed? {
@@ -175,8 +192,11 @@ extension ClusterTracker {
         isPromotable: member.isPromotable(probes),
         lagBytes: lastReport(of: shard.masterID)?.lagBytes(of: lastReport(of: id), at: address))
     }
+    let reported = reportedView(ofShard: index)
+    let since =
+      reported.state == view.shards[index].state ? publishers[index].sinceMilliseconds : nil
     return ClusterStatus.Shard(
-      index: index, view: view.shards[index], epoch: shard.epoch, slots: shard.slots,
-      replicas: replicas, sinceMilliseconds: publishers[index].sinceMilliseconds)
+      index: index, view: reported, epoch: shard.epoch, slots: shard.slots,
+      replicas: replicas, sinceMilliseconds: since)
   }
 }

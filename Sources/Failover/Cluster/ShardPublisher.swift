@@ -11,6 +11,7 @@ struct ShardPublisher {
   private(set) var view = MasterView.initial
   /// Since when the shard has been served, or not served.
   private(set) var sinceMilliseconds: Int64?
+  private(set) var settledOffset = SettledOffset()
   private var masterID: String?
   /// The generation that was last served.
   private var served: (generation: UInt64, address: NodeAddress, masterID: String)?
@@ -72,6 +73,7 @@ struct ShardPublisher {
         isNewlyPromoted && restart == nil && isHealthy(masterID, input, probes)
       (masterID, view.address, view.runID) = (master.id, master.address, nil)
       view.generation += 1
+      settledOffset = SettledOffset()
       (confirmation, absentReplicas) = (VoterConfirmation(), AbsentReplicas())
     }
     confirmation.update(&view, at: input.now) { input.confirmingVotes(for: shard, probes) }
@@ -95,6 +97,7 @@ struct ShardPublisher {
     view.shardReplicas = replicas
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)
+      settledOffset.observe(identity.offset, at: input.now)
     }
     let isContinuing = wasServing && !isNewGeneration
     let cause =

@@ -44,7 +44,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
   /// A snapshot for operators.
   public var status: TrackerStatus {
     let input = input()
-    return .init(input, fastFailovers: fastFailover.count, givesUpAt: publisher.givesUpAt(input))
+    return .init(input, fastFailovers: fastFailover.count, publisher: publisher)
   }
 
   /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.

@@ -45,9 +45,8 @@ extension TopologyMonitor {
     return facts
   }
 
-  /// A node's `cluster-node-timeout` in milliseconds; nil if it cannot be read.
-  package func nodeTimeout(at address: NodeAddress) async -> Int64? {
-    let name = ServerTimeout.name(isCluster: true)
+  /// The value of a node's numeric setting; nil if it cannot be read.
+  package func setting(_ name: String, at address: NodeAddress) async -> Int64? {
     let dialer = Dialer(node: address, .operators, configuration, group)
     let answer = try? await ask(dialer, [["CONFIG", "GET", name]])
     return answer?.replies.first?.dictionary?[name]?.integerValue

@@ -200,6 +200,7 @@ extension NodeIdentity {
   private mutating func readMaster(_ info: RESPValue) {
     offset = info.infoField("master_repl_offset").flatMap { UInt64($0) } ?? 0
     backlogOffset = info.infoField("repl_backlog_first_byte_offset").flatMap { UInt64($0) } ?? 0
+    needsReplicas = info.infoField("min_slaves_good_slaves") != nil
     // `slave0:ip=...,port=...,state=online,...`
     info.forEachInfoLine { name, value in
       if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }

@@ -31,7 +31,7 @@ extension Console {
     }
     // A cluster that was rebuilt from the former replicas has known IDs, but is not served.
     let status = daemon.monitor.status.cluster
-    let known = Set(status?.servingShardCount == 0 ? [] : status?.nodeIDs ?? [])
+    let known = Set(status?.hasVerifiedMaster == false ? [] : status?.nodeIDs ?? [])
     let masters = survey.nodes.filter { !$0.slots.isEmpty }
     let addresses: [RESPValue] = masters.map { .text($0.address?.description ?? $0.id) }
     let accepted: [RESPValue] = masters.map { Self.master(id: $0.id, at: $0.address) }

@@ -25,6 +25,7 @@ extension Console {
     }
     let snapshot = try? await daemon.snapshot()
     facts.failingRequests = snapshot.map(Self.failingRequests) ?? []
+    facts.reportedRedundancy = snapshot?.redundancy
     var problem = snapshot?.counts.connectionProblem
     // A rejected database has its own finding.
     if problem?.sinceMilliseconds == nil { problem = nil }

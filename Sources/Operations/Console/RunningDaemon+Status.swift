@@ -12,6 +12,16 @@ extension RunningDaemon {
     return result
   }
 
+  /// The value of `min-replicas-to-write`; nil if no master has it set, or it cannot be read.
+  func minReplicasToWrite() async -> Int? {
+    let status = monitor.status
+    guard status.view.allowsLocks,
+      let node = status.layout?.shards.first(where: { $0.minReplicasToWrite > 0 })?.master
+    else { return nil }
+    let value = await minReplicas.value { await monitor.setting("min-replicas-to-write", at: node) }
+    return value.map { Int(clamping: $0) }
+  }
+
   private func serverTimeout() async -> ServerTimeout? {
     let status = monitor.status
     guard let cluster = status.cluster else {
@@ -20,7 +30,9 @@ extension RunningDaemon {
     guard let node = cluster.owners.first(where: { $0.view.isServing })?.view.address else {
       return nil
     }
-    let value = await clusterTimeout.milliseconds { await monitor.nodeTimeout(at: node) }
+    let value = await clusterTimeout.value {
+      await monitor.setting(ServerTimeout.name(isCluster: true), at: node)
+    }
     return value.map { ServerTimeout(milliseconds: $0, isCluster: true) }
   }
 }

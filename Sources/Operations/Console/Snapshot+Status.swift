@@ -13,7 +13,7 @@ import Systemd
 extension Snapshot {
   /// The reply to `HOLDFAST.STATUS`.
   var status: RESPValue {
-    .fields(
+    let fields: [(String, RESPValue)] =
       [
         ("version", .text(version)), ("commit", .text(commit)),
         ("pid", .integer(Int64(getpid()))),
@@ -33,10 +33,12 @@ extension Snapshot {
         ("troubles", .array(troubles.map { .text($0.text) })),
         ("warnings", .array(warnings.map { .text($0) })),
         ("failovers", .array(failovers.values(last: 5))),
-      ])
+        ("needs-restart", .array(unappliedSettings.needRestart.map { .text($0) })),
+      ]
+    return .fields(fields + protection)
   }
 
-  /// Conditions that are harmless now, but will make requests fail in a failover.
+  /// Conditions that are harmless now, but matter in the next failover or restart.
   private var warnings: [String] {
     let warning = serverTimeout?.warning(
       waitMilliseconds: settings.gateway.proxy.waitMilliseconds,
@@ -45,6 +47,7 @@ extension Snapshot {
       reachableCount: monitor.sentinelsReachable, knownCount: monitor.sentinelsKnown)
     let advice = SentinelMargin.advice(masterName: settings.sentinel.master)
     return [warning, margin.problem.map { "\($0). \(advice)" }].compactMap { $0 }
+      + unappliedSettings.warnings
   }
 
   /// The fields about the master and waiting requests, which `status` and `top` share.

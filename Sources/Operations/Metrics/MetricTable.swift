@@ -58,6 +58,20 @@ extension Metric {
       help: "Always 1; the label holds the commit that holdfastd was built from."
     ) { [Sample(1, ("commit", $0.commit))] },
     Metric(
+      name: "holdfast_durability_info", kind: .gauge,
+      help: "Always 1; the labels hold the durability settings that are in effect."
+    ) { snapshot in
+      let settings = snapshot.settings
+      let durability = settings.durability
+      return [
+        Sample(
+          1, ("name", settings.sentinel.master), ("mode", durability.mode.rawValue),
+          ("replicas", durability.mode == .replicated ? durability.replicasText : ""),
+          ("min_replicas", durability.isInSync ? "\(durability.minReplicas)" : ""),
+          ("exactly_once", "\(durability.exactlyOnce)"))
+      ]
+    },
+    Metric(
       name: "holdfast_trouble", kind: .gauge,
       help: "1 for each degraded component, such as an unreadable certificate."
     ) { $0.troubles.map { Sample(1, ("part", $0.part)) } },
@@ -96,7 +110,8 @@ extension Metric {
     ) { $0.byClass { [Sample($1.errors, ("class", $0))] } },
     Metric(
       name: "holdfast_request_duration_seconds", kind: .histogram,
-      help: "Time from sending a command to Redis until its reply, excluding waits for a master."
+      help: "Time from sending a command to Redis until its reply is released, including the "
+        + "wait for replicas but not waits for a master."
     ) { $0.byClass(durations) },
     Metric(
       name: "holdfast_cross_slot_commands_total", kind: .counter,
@@ -267,6 +282,10 @@ extension Metric {
       }
       return [Sample(1, ("name", snapshot.settings.sentinel.master), ("master", "\(address)"))]
     },
+    Metric(
+      name: "holdfast_redundant", kind: .gauge,
+      help: "1 if service would resume after the loss of any one host; absent with redis.address."
+    ) { $0.redundancy.map { [Sample($0.isAtRisk ? 0 : 1)] } },
     .gauge("holdfast_master_serving", "1 while this host has a verified master.") {
       $0.monitor.view.isServing ? 1 : 0
     },

@@ -9,6 +9,8 @@ package final class LiveSettings: Sendable {
   let environment: [String: String]
   let flags: [(key: String, value: String)]
   private let inForce: Mutex<Settings>
+  /// The last comparison with the file, and the state of the file before it was read.
+  private let compared: Mutex<(state: FileSet.State, result: UnappliedSettings)?>
 
   /// Reads the settings for the first time; the error lists all problems.
   package init(
@@ -17,6 +19,7 @@ package final class LiveSettings: Sendable {
     self.file = file
     self.environment = environment
     self.flags = flags
+    compared = Mutex(file.map { (FileSet([$0]).state, UnappliedSettings()) })
     inForce = Mutex(try Settings.load(file: file, environment: environment, flags: flags))
   }
 
@@ -49,7 +52,24 @@ package final class LiveSettings: Sendable {
     return "\(source): \(text)"
   }
 
-  func adopt(_ settings: Settings) { inForce.withLock { $0 = settings } }
+  func adopt(_ settings: Settings) {
+    inForce.withLock { $0 = settings }
+    compared.withLock { $0 = nil }
+  }
+
+  /// Reads the file only if it has changed. An invalid file is reported by the next reload.
+  var unapplied: UnappliedSettings {
+    guard let file else { return UnappliedSettings() }
+    return compared.withLock { compared in
+      let state = FileSet([file]).state
+      if let compared, compared.state == state { return compared.result }
+      let change = try? readDifference()
+      let result = UnappliedSettings(
+        needReload: change?.live ?? [], needRestart: change?.restart ?? [])
+      compared = (state, result)
+      return result
+    }
+  }
 
   /// `HOLDFAST.CONFIG`: each key's active value, and the value after a reload or restart if the
   /// file has changed and is valid. A renamed key appears under both names.

@@ -24,6 +24,8 @@ struct Health {
   let tone: Tone
   /// The master's condition, short enough for the topology diagram.
   let master: String
+  /// Whether the only problem is that no host can be lost.
+  private(set) var isAtRisk = false
   /// Sentences that explain the headline.
   let details: [String]
   /// Problems that do not affect requests yet.
@@ -61,7 +63,11 @@ struct Health {
         (headline, tone, master) = ("Serving, failover unconfirmed", .warning, "Unconfirmed")
         details.append("A majority of the sentinels has not confirmed the new master yet.")
       } else {
-        (headline, tone, master) = ("Serving", .good, "Reads and writes")
+        let (_, reason, advice) = snapshot.redundancyReport
+        isAtRisk = snapshot.redundancy?.isAtRisk == true
+        (headline, tone) = isAtRisk ? ("Serving, at risk", .warning) : ("Serving", .good)
+        master = "Reads and writes"
+        details.append("\(reason.prefix(1).uppercased())\(reason.dropFirst()). \(advice)")
       }
     case .waiting(let reason), .hopeless(let reason):
       let isFailing = if case .hopeless = view.state { true } else { false }
@@ -98,6 +104,7 @@ struct Health {
     warnings += snapshot.refusedDatabases.map {
       "Redis rejects database \($0.number): \($0.reason)"
     }
-    return warnings + snapshot.troubles.map { "\($0.text). \($0.advice)" }
+    return warnings + snapshot.unappliedSettings.warnings
+      + snapshot.troubles.map { "\($0.text). \($0.advice)" }
   }
 }

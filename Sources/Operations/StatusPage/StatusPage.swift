@@ -123,6 +123,7 @@ struct StatusPage {
     """
     <footer class="dim">holdfastd \(snapshot.version) · up \
     \(duration(milliseconds: snapshot.uptimeSeconds * 1000)) · \
+    durability: \(snapshot.settings.durability.summary) · \
     <a href="/status.json">JSON</a> · <a href="/metrics">Prometheus metrics</a></footer>
     """
   }

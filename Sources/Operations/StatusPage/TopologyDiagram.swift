@@ -36,7 +36,7 @@ struct TopologyDiagram {
     master = Node(
       role: isServing || monitor.view.address == nil ? "Master" : "Last master",
       name: monitor.view.address.map { "\($0)" } ?? "None yet",
-      tone: isServing ? health.tone : .bad, state: health.master)
+      tone: health.isAtRisk ? .good : isServing ? health.tone : .bad, state: health.master)
     replicas = Array(snapshot.replicaNodes.prefix(Self.nodesMax))
     sentinels = Array(snapshot.sentinelNodes.prefix(Self.nodesMax))
     sentinelsTitle =

@@ -28,8 +28,8 @@ public enum TrafficClass: UInt8, Sendable, CaseIterable {
 /// A worker's command counts since the start, and its latencies of the last ten to twenty seconds,
 /// or slightly longer if it is idle.
 ///
-/// Latency runs from queuing a command for Redis to its reply. Waits for a master and retries are
-/// counted elsewhere.
+/// Latency runs from queuing a command for Redis to its reply, and includes the time for which that
+/// reply is held. Waits for a master and retries are counted elsewhere.
 public struct Traffic: Sendable {
   /// Upper bounds of the buckets kept since the start, in microseconds.
   public static let boundsMicroseconds: [UInt64] = [

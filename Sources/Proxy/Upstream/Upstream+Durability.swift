@@ -64,7 +64,10 @@ extension Upstream {
     guard let write else { return complete(client, due, reply) }
     guard let (effect, content) = classify(write, due, of: client),
       reply.first != UInt8(ascii: "-") || !followsHeldWrite(client, on: link)
-    else { return completeInOrder(client, due, reply, to: write, on: link) }
+    else {
+      recordLatency(due, replyType: reply.first)
+      return completeInOrder(client, due, reply, to: write, on: link)
+    }
     if held.conditions.master == .provisional {
       held.acknowledgedProvisionally(reader.summary(of: write))
     }
@@ -72,7 +75,10 @@ extension Upstream {
     facts.content = content.narrowed(to: reply)
     guard held.conditions.replyVerdict(facts, at: Instant(now)) != .release,
       !hasWrittenNothing(due, reply, write)
-    else { return completeInOrder(client, due, reply, to: write, on: link) }
+    else {
+      recordLatency(due, replyType: reply.first)
+      return completeInOrder(client, due, reply, to: write, on: link)
+    }
     // The meter has already counted a command that was in flight when the master was lost.
     let isWait =
       isFenced
@@ -81,7 +87,7 @@ extension Upstream {
     hold(
       client,
       HeldReply(
-        due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait,
+        due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait, isTimed: true,
         firstRound: held.barrier.firstRound(coveringReplyOn: link.id),
         stamp: link.wire?.stamp(of: link.queue.answeredCount - 1), transaction: transaction))
   }
@@ -212,7 +218,10 @@ extension Upstream {
     let stamped = Set(lost.filter { $0.stamp != nil && $0.due.kind.isAppCommand }.map(\.due.client))
     for (item, replay) in zip(lost, verdicts) {
       let isInDoubt = stamped.contains(item.due.client) || attempts[item.due.client] != nil
-      if isInDoubt, deferInDoubt(item) { continue }
+      if isInDoubt, deferInDoubt(item) {
+        if item.isTimed { recordLatency(item.due, replyType: item.reply.first) }
+        continue
+      }
       finish(
         item, held.conditions.replyVerdict(item.facts, at: Instant(now)),
         isRepeatable: replay == .resend)
@@ -223,6 +232,7 @@ extension Upstream {
     let (client, due) = (clients[item.due.client], item.due)
     context.budget.refund(client, for: item)
     held.memory.remove(item.reply.count)
+    if item.isTimed { recordLatency(due, replyType: item.reply.first) }
     guard let client else { return }
     switch (item.facts.purpose, verdict) {
     case (_, .hold): assertionFailure("every hold has an end")
@@ -268,6 +278,10 @@ extension Upstream {
       let text = ErrorReply.unreplicated(max(0, item.facts.progress.reachedCount))
       answerError(client, item.due, text + ReplicaCoverage.Missing.suffix(item.coverage.missing))
     }
+  }
+
+  @inline(__always) private func recordLatency(_ due: DueReply, replyType type: UInt8?) {
+    context.meter.answered(due, isError: type == UInt8(ascii: "-") || type == UInt8(ascii: "!"))
   }
 
   private func recordWait(_ item: HeldReply) {

@@ -146,7 +146,8 @@ extension Worker {
     case .driverRelease: driver = reader.first(of: link)
     }
     guard let due = link.queue.takeReply() else { return upstream.closeLink(link, event: .closed) }
-    context.meter.answered(due, isError: frame.isError)
+    // A reply that may be held is measured by `Upstream.acknowledge`.
+    if write == nil { context.meter.answered(due, isError: frame.isError) }
     upstream.meter.answered(due)
     if due.tries > 0, due.kind != .driverLock, let client = clients[due.client],
       client.deadline.milliseconds > 0

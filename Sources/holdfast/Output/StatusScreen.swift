@@ -20,7 +20,7 @@ struct StatusScreen {
   func line(_ status: Fields) -> String {
     let (word, tone) = state(status)
     let isServing = Self.isServing(status)
-    let risk = isServing && !status.isNull("risk") ? ", AT RISK: \(status.text("risk"))" : ""
+    let risk = Self.risk(status).map { ", AT RISK: \($0)" } ?? ""
     if let cluster = ShardScreen(status, drawing) {
       return drawing.paint(word + risk, risk.isEmpty ? tone : .bad)
         + "; \(cluster.shardSummary), \(status.text("waiting")) waiting, \(cluster.nodeSummary)\n"
@@ -36,6 +36,14 @@ struct StatusScreen {
       .map { "; \($0.text("address")) monitors another deployment" }.joined()
     return drawing.paint(word + risk, risk.isEmpty ? tone : .bad)
       + "; \(master), \(status.text("waiting")) waiting, \(sentinels)\(foreign)\n"
+  }
+
+  /// Why the next fault could stop a service that works now.
+  private static func risk(_ status: Fields) -> String? {
+    guard isServing(status) else { return nil }
+    guard status.isNull("risk") else { return status.text("risk") }
+    let redundancy = Fields(status["redundancy"])
+    return redundancy.text("state") == "at-risk" ? redundancy.text("reason") : nil
   }
 
   static func isServing(_ status: Fields) -> Bool {
@@ -141,10 +149,9 @@ struct StatusScreen {
     if let waits = waits(status) { text += drawing.field(isServing ? "Writes" : "Requests", waits) }
     if !status.isNull("awaited") { text += drawing.field("Waiting for", status.text("awaited")) }
     text += ShardScreen(status, drawing)?.head ?? master(status)
-    if isServing, !status.isNull("risk") {
-      let unassigned: Int64 = ShardScreen(status, drawing)?.unassignedSlotCount ?? 0
-      let effect: String = RiskKind(unassignedSlotCount: Int(clamping: unassigned)).effect
-      text += drawing.field("AT RISK", "\(effect): \(status.text("risk"))", .bad)
+    if isServing { text += redundancy(status) }
+    if !status.isNull("durability") {
+      text += drawing.field("Durability", status.text("durability"))
     }
     if status.isTrue("maintenance") {
       text += drawing.field("MAINTENANCE", "fast failover is suspended", .warning)
@@ -167,6 +174,21 @@ struct StatusScreen {
       + drawing.field(
         "Daemon",
         "holdfastd \(status.text("version"))\(commit), pid \(status.text("pid")), up \(uptime)")
+  }
+
+  /// Daemons before 1.1.0 report only `risk`.
+  private func redundancy(_ status: Fields) -> String {
+    let report = Fields(status["redundancy"])
+    let fix = report.text("state") == "at-risk" ? drawing.field("Fix", report.text("advice")) : ""
+    guard let risk = Self.risk(status) else {
+      let text = "\(report.text("state")): \(report.text("reason"))"
+      return status.isNull("redundancy") ? "" : drawing.field("Redundancy", text)
+    }
+    guard !status.isNull("risk") else { return drawing.field("AT RISK", risk, .bad) + fix }
+    let unassigned: Int64 = ShardScreen(status, drawing)?.unassignedSlotCount ?? 0
+    let effect: String = RiskKind(unassignedSlotCount: Int(clamping: unassigned)).effect
+    // The text about unassigned slots has its own fix.
+    return drawing.field("AT RISK", "\(effect): \(risk)", .bad) + (unassigned > 0 ? "" : fix)
   }
 
   private func master(_ status: Fields) -> String {

@@ -188,13 +188,13 @@ def main():
         old = lab.master_port
         everywhere = ["This host", "Sentinel", "Sentinel", "Sentinel"]
         check("all well", ["Serving"],
-              [f"Master: {topology.HOST}:{old}", "None recorded.", f"Host {os.uname().nodename}",
+              [f"Master: {topology.HOST}:{old}", "one server process", "None recorded.", f"Host {os.uname().nodename}",
                f"Master name {topology.MASTER_NAME}"], [*everywhere, "Master", "Replica", "Replica"], 0)
         poll("the rate and latency charts", charts_are_drawn, RELOAD_SECONDS)
         lab.kill_master()
         lab.adopt_new_master()
-        check("a failover", ["Serving"],
-              [f"Master: {topology.HOST}:{lab.master_port}", "Unplanned failover", "Traffic switched",
+        check("a failover", ["Serving, at risk"],
+              [f"Master: {topology.HOST}:{lab.master_port}", "Losing ", "Unplanned failover", "Traffic switched",
                f"{topology.HOST}:{old} → {topology.HOST}:{lab.master_port}"], [*everywhere, "Master"], 2)
         for process in lab.ports.values():
             process.kill()

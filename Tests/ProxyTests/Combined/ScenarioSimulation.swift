@@ -24,6 +24,8 @@ final class ScenarioSimulation {
   var crashDelayMilliseconds: Int64?
   /// The host that an event's first round applies to.
   var firstHost = 0
+  /// Runs when the last round's faults have ended, before the servers have settled.
+  var afterLastFault: ((ScenarioSimulation) -> Void)?
   private var connections: [FakeClient] = []
   private var nextSend: [Int64] = []
   private var isSending = true
@@ -126,7 +128,10 @@ final class ScenarioSimulation {
     busyUntil = end
   }
 
-  private func settle() { wait(for: "the servers to settle") { deployment.isSettled } }
+  private func settle() {
+    if run.rounds.count == run.scenario.rounds.count { afterLastFault.take()?(self) }
+    wait(for: "the servers to settle") { deployment.isSettled }
+  }
 
   /// Checks only every few steps, because a check costs more than a step.
   func wait(for what: String, until isDone: () -> Bool) {

@@ -17,7 +17,7 @@ final class SimulatedClusterHost {
   private let locks: SimulatedLocks
   private let heartbeats: SimulatedHeartbeats?
   private unowned let model: SimulatedCluster
-  private var tracker: ClusterTracker
+  private(set) var tracker: ClusterTracker
   private var nextTrackerTick: Int64 = 0
   private var nextWorkerTick: Int64 = 0
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import Scenarios
 
@@ -11,6 +12,7 @@ protocol SimulatedDeployment: AnyObject {
   /// Whether the servers that decide on failovers have seen every live replica replicating.
   var areReplicasKnown: Bool { get }
   var fastFailoverCount: Int { get }
+  var status: TrackerStatus { get }
 
   /// Lets a few milliseconds pass.
   func step()

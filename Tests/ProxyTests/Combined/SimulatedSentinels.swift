@@ -30,6 +30,7 @@ final class SimulatedSentinels: SimulatedDeployment {
   }
 
   var rig: Rig { model.rig }
+  var status: TrackerStatus { model.tracker.status }
   var fastFailoverCount: Int { model.coverage["failoverHastened"] }
 
   var isSettled: Bool {

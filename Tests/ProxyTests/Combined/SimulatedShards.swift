@@ -61,6 +61,7 @@ final class SimulatedShards: SimulatedDeployment {
   }
 
   var rig: Rig { host.rig }
+  var status: TrackerStatus { host.tracker.status }
   var fastFailoverCount: Int { host.fastFailoverCount }
 
   var isSettled: Bool {

@@ -122,7 +122,7 @@ struct Diagnosis {
 }
 
 extension TrackerStatus {
-  init(_ input: TrackerInput, fastFailovers: Int, givesUpAt: Int64?) {
+  init(_ input: TrackerInput, fastFailovers: Int, publisher: ViewPublisher) {
     let (set, votes, lists) = (input.sentinels, input.votes, ReplicaLists(input))
     let neverAnswered = set.records.count { $0.isSeed && $0.id == nil }
     let unknownName = "it does not monitor a master with this name"
@@ -149,7 +149,8 @@ extension TrackerStatus {
     awaited = Diagnosis(input).awaited
     risk =
       set.reachable.isEmpty ? "no sentinel is reachable" : set.shortage(votes) ?? lists.shortage
-    givesUpMilliseconds = givesUpAt
+    givesUpMilliseconds = publisher.givesUpAt(input)
+    layout = ServerLayout(input, publisher.settledOffset)
     verifiedMilliseconds = input.generation?.identifiedAt
     masterOffset = input.generation?.lastIdentity.offset
     masterSinceMilliseconds = input.generation?.adoptedAt

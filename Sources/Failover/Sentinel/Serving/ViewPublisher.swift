@@ -17,6 +17,7 @@ struct ViewPublisher {
   private(set) var view = MasterView.initial
   private(set) var gap: Gap?
   private(set) var stallLoggedAt: Int64 = .min / 2
+  private(set) var settledOffset = SettledOffset()
   private var acknowledgedAt: Int64 = .min
   /// The last failover, if it was aborted and no other has started since.
   private var abort: (reason: String, retryAt: Int64)?
@@ -60,6 +61,8 @@ struct ViewPublisher {
       fence: input.failover?.fence ?? input.promotionFence, replicaCount: replicas.promotableCount,
       areReplicasAwaited: input.formerMaster == .awaited, failoverNumber: failoverNumber,
       heardMilliseconds: acknowledgedAt)
+    if next.generation != view.generation { settledOffset = SettledOffset() }
+    settledOffset.observe(input.generation?.lastIdentity.offset, at: input.now)
     next.roster = replicas.roster
     next.roster?.markLost(input.lostReplicas)
     next.roster?.detached = input.detachedReplicas

@@ -10,6 +10,8 @@ struct HeldReply {
   var reply: [UInt8] = []
   /// Whether the delay counts as a wait, as opposed to a brief check within this process.
   var isWait = true
+  /// Whether its latency is recorded when the hold ends.
+  var isTimed = false
   /// The first round of the ``Barrier`` that covers it.
   var firstRound: UInt64
   /// Which replicas had the write at the last round.

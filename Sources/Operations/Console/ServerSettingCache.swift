@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import Synchronization
 
-/// `cluster-node-timeout` for `HOLDFAST.STATUS`. It is read on demand, so that an idle daemon sends
+/// A Redis setting that the status depends on. It is read on demand, so that an idle daemon sends
 /// nothing, and a node that hangs delays the status only briefly.
-final class ClusterTimeoutCache: Sendable {
+final class ServerSettingCache: Sendable {
   private static let lifetime = Duration.seconds(10)
   private static let wait = Duration.milliseconds(250)
 
-  private let state = Mutex<(milliseconds: Int64?, readAt: ContinuousClock.Instant?)>((nil, nil))
+  private let state = Mutex<(value: Int64?, readAt: ContinuousClock.Instant?)>((nil, nil))
 
   /// Returns the last known value. If that is stale, first gives `read` a moment to refresh it.
-  func milliseconds(read: @escaping @Sendable () async -> Int64?) async -> Int64? {
+  func value(read: @escaping @Sendable () async -> Int64?) async -> Int64? {
     let isStale = state.withLock { state in
       if let readAt = state.readAt, readAt + Self.lifetime > .now { return false }
       state.readAt = .now
@@ -19,7 +19,7 @@ final class ClusterTimeoutCache: Sendable {
     if isStale {
       let (done, continuation) = AsyncStream<Void>.makeStream()
       Task {
-        if let value = await read() { state.withLock { $0.milliseconds = value } }
+        if let value = await read() { state.withLock { $0.value = value } }
         continuation.finish()
       }
       let timer = Task {
@@ -29,6 +29,6 @@ final class ClusterTimeoutCache: Sendable {
       for await _ in done {}
       timer.cancel()
     }
-    return state.withLock { $0.milliseconds }
+    return state.withLock { $0.value }
   }
 }

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+extension DeploymentFacts {
+  /// The daemon's verdict, or for `holdfast init`, the one that a new daemon would reach.
+  var redundancy: Redundancy {
+    reportedRedundancy
+      ?? Redundancy(layout, isDurabilityReplicated ? .inSync(minReplicas: 1) : .count(0))
+  }
+
+  private var layout: ServerLayout {
+    guard let cluster else {
+      let quorum = reachableSentinels.compactMap { $0.number("quorum") }.max() ?? 0
+      let voters = ServerLayout.Voters(
+        ready: reachableSentinels.map(\.nodeAddress), knownCount: sentinels.count,
+        quorum: Int(quorum))
+      let shards = master.map { master in [shard(master) { $0.address != master.address }] }
+      return ServerLayout(isCluster: false, voters: voters, shards: shards ?? [])
+    }
+    let shards = cluster.shards.compactMap { listed in
+      reachableNodes.first { $0.address == listed.master }.map { master in
+        shard(master) { listed.replicas.contains($0.address) }
+      }
+    }
+    let voters = ServerLayout.Voters(ready: shards.map(\.master), knownCount: cluster.shards.count)
+    return ServerLayout(isCluster: true, voters: voters, shards: shards)
+  }
+
+  private func shard(_ master: Server, isReplica: (Server) -> Bool) -> ServerLayout.Shard {
+    let replicas = nodes.filter(isReplica).map { node in
+      let inCluster = node.settings["cluster-replica-no-failover"] == "yes" ? 0 : 1
+      return ServerLayout.Replica(
+        address: node.nodeAddress, priority: cluster == nil ? Int(node.priority ?? 100) : inCluster,
+        isInSync: node.failure == nil && node.info["master_link_status"] == "up")
+    }
+    return ServerLayout.Shard(
+      master: master.nodeAddress, replicas: replicas,
+      minReplicasToWrite: Int(master.number("min-replicas-to-write") ?? 0))
+  }
+}
+
+extension DeploymentFacts.Server {
+  fileprivate var nodeAddress: NodeAddress { NodeAddress(host: host, port: port) }
+}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// What the loss of any one host would do now. Status, metrics, doctor and `init` all report this.
+package enum Redundancy: Sendable, Equatable {
+  /// Service resumes, with every acknowledged write.
+  case protected
+  /// Service resumes, but the durability settings let a failover lose the last writes.
+  case lossy
+  /// Service may not resume without an operator. The reason is a clause, and the advice a sentence.
+  case atRisk(reason: String, advice: String)
+
+  /// Which replicas must confirm a write.
+  package enum WriteRule: Sendable, Equatable {
+    /// Any replicas; 0 for asynchronous durability.
+    case count(Int)
+    case inSync(minReplicas: Int)
+    case all
+  }
+
+  /// Servers on loopback are a rehearsal, in which each process stands for a host.
+  package static func host(of address: NodeAddress) -> String {
+    address.isLoopback ? address.description : address.host
+  }
+
+  package init(
+    _ layout: ServerLayout, _ rule: WriteRule, host: (NodeAddress) -> String = Self.host(of:)
+  ) {
+    let risks =
+      [layout.obstacle?.risk] + layout.shards.map { $0.risk(rule, host) } + [layout.voterRisk(host)]
+    if let risk = risks.compactMap({ $0 }).first {
+      self = risk
+    } else if case .inSync(minReplicas: 1...) = rule {
+      self = .protected
+    } else {
+      self = .lossy
+    }
+  }
+
+  package var isAtRisk: Bool { self != .protected && self != .lossy }
+}
+
+extension ServerLayout.Obstacle {
+  fileprivate var risk: Redundancy {
+    switch self {
+    case .notServing:
+      .atRisk(
+        reason: "a failover or an outage is in progress",
+        advice: "Wait for it to end, or restore the servers that are down.")
+    case .slotMigration:
+      .atRisk(
+        reason: "a failover during the current slot migration could lose keys",
+        advice: "Finish the migration.")
+    }
+  }
+}
+
+extension ServerLayout {
+  /// The master's host is not singled out, because replicated writes need the voters too.
+  fileprivate func voterRisk(_ host: (NodeAddress) -> String) -> Redundancy? {
+    let counts = Dictionary(grouping: voters.ready, by: host).mapValues(\.count)
+    let fullest = counts.max { ($0.value, $1.key) < ($1.value, $0.key) }
+    let left = voters.ready.count - (fullest?.value ?? 0)
+    guard left < voters.neededCount else { return nil }
+    let noun = isCluster ? "masters" : "sentinels"
+    let advice =
+      if voters.ready.count < voters.knownCount {
+        "Restore the \(noun) that are down or cut off."
+          + (isCluster ? "" : " If one was replaced, run SENTINEL RESET on the others in turn.")
+      } else if voters.knownCount < 3 {
+        "Run at least three \(noun), on separate hosts."
+      } else if isCluster {
+        "Run `holdfast switchover --spread`, with nodes on at least three hosts."
+      } else {
+        fullest?.value == 1 ? "Lower the quorum to a majority." : "Run them on separate hosts."
+      }
+    return .atRisk(
+      reason: "losing \(fullest?.key ?? "a host") would leave \(left) of \(voters.knownCount) "
+        + "\(noun), and a failover needs \(voters.neededCount)", advice: advice)
+  }
+}
+
+extension ServerLayout.Shard {
+  fileprivate func risk(_ rule: Redundancy.WriteRule, _ host: (NodeAddress) -> String)
+    -> Redundancy?
+  {
+    for lost in ([master] + replicas.map(\.address)).map(host) {
+      guard let (effect, advice) = outage(rule, isLost: { host($0) == lost }) else { continue }
+      return .atRisk(reason: "losing \(lost) would \(effect)", advice: advice)
+    }
+    return nil
+  }
+
+  /// Plays the loss through. Returns nil if the remaining nodes accept writes.
+  private func outage(
+    _ rule: Redundancy.WriteRule, isLost: (NodeAddress) -> Bool
+  ) -> (effect: String, advice: String)? {
+    var left = replicas.filter { $0.isInSync && !isLost($0.address) }
+      .sorted { $0.priority < $1.priority }
+    if isLost(master) {
+      guard let successor = left.firstIndex(where: { $0.priority > 0 }) else {
+        return ("leave no replica that can replace \(master)", replicaAdvice)
+      }
+      left.remove(at: successor)
+    }
+    func shortage(_ setting: String, _ count: Int) -> (String, String) {
+      ("stop writes, with fewer replicas in sync than \(setting) (\(count))", replicaAdvice)
+    }
+    switch rule {
+    case .all:
+      return (
+        "stop writes, which wait for dead replicas too", "Set durability.replicas to in-sync."
+      )
+    case .count(let count):
+      if left.count < count { return shortage("durability.replicas", count) }
+    case .inSync(let count):
+      let priorities = left.map(\.priority).filter { $0 > 0 }
+      if priorities.count < count { return shortage("durability.minReplicas", count) }
+      // See `ReplicaRoster.isExempt`.
+      if let best = priorities.first,
+        replicas.contains(where: { isLost($0.address) && (1..<best).contains($0.priority) })
+      {
+        return (
+          "stop writes, which wait for the replica that Sentinel prefers",
+          "Give all promotable nodes the same replica-priority."
+        )
+      }
+    }
+    return left.count < minReplicasToWrite
+      ? shortage("min-replicas-to-write", minReplicasToWrite) : nil
+  }
+
+  private var replicaAdvice: String {
+    let absent = replicas.filter { !$0.isInSync }.map(\.address.description).sorted()
+    return absent.isEmpty
+      ? "Add a promotable replica of \(master) on another host."
+      : "Restore \(absent.joined(separator: " and ")), or wait for replication to catch up."
+  }
+}

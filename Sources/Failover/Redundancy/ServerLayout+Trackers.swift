@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+extension ServerLayout {
+  /// With Sentinel. Any sentinel may lead the next failover, so all must know a replica as healthy.
+  init(_ input: TrackerInput, _ settled: SettledOffset) {
+    let (set, lists) = (input.sentinels, ReplicaLists(input))
+    let peers = set.reachable.flatMap { $0.peers ?? [] }
+    var seen: Set<String?> = []
+    let ready = set.reachable.filter {
+      [.up, .silent].contains($0.opinion) && $0.report?.master == input.view.address
+        && seen.insert($0.id).inserted
+    }
+    let voters = Voters(
+      // A seed may be an alias or a load balancer, which hides the sentinel's host.
+      ready: ready.map { record in peers.first { $0.id == record.id }?.address ?? record.address },
+      knownCount: set.knownIDs.count, quorum: set.neededCount(input.votes))
+    self.init(isCluster: false, voters: voters, shards: [])
+    guard let master = input.generation else { return }
+    let replicas = (lists.ofMaster ?? []).map { replica in
+      let isHealthy = lists.bySentinel.allSatisfy { list in
+        list.replicas.contains {
+          ($0.aliases + [$0.address]).contains(replica.address) && $0.isFollowing
+            && !$0.isReportedAsMaster
+        }
+      }
+      return Replica(
+        address: replica.address, priority: replica.priority,
+        isInSync: isHealthy && !input.lostReplicas.contains(replica.address))
+    }
+    shards = [Shard(master.address, master.lastIdentity, replicas, settled)]
+  }
+
+  init(_ tracker: ClusterTracker, _ status: ClusterStatus) {
+    var (ready, shards): ([NodeAddress], [Shard]) = ([], [])
+    var isMigrating = !tracker.view.halfOpenSlots.isEmpty
+    for owner in status.owners {
+      guard let shard = tracker.table[owner.index], let master = tracker.members[shard.masterID],
+        let address = master.address
+      else { continue }
+      if !master.isFailed, !master.isSuspected { ready.append(address) }
+      if !master.migrationTargets.isEmpty { isMigrating = true }
+      let replicas = shard.followerIDs.compactMap { id -> Replica? in
+        guard let member = tracker.members[id], let address = member.address else { return nil }
+        let isLinked = tracker.probes.identity(of: member)?.isLinkedToMaster == true
+        return Replica(
+          address: address, priority: member.allowsFailover ? 1 : 0,
+          isInSync: isLinked && !member.isMaster && !member.isFailed && !member.isSuspected)
+      }
+      let settled = tracker.publishers[owner.index].settledOffset
+      shards.append(Shard(address, tracker.probes.identity(of: master), replicas, settled))
+    }
+    self.init(
+      isCluster: true, voters: Voters(ready: ready, knownCount: status.owners.count), shards: shards
+    )
+    obstacle = status.unassignedSlotCount > 0 ? .notServing : isMigrating ? .slotMigration : nil
+  }
+}
+
+extension ServerLayout.Shard {
+  /// Other reports can be seconds old, so a replica is in sync only if its master agrees.
+  init(
+    _ address: NodeAddress, _ master: NodeIdentity?, _ reported: [ServerLayout.Replica],
+    _ settled: SettledOffset
+  ) {
+    self.init(
+      master: address, replicas: reported, minReplicasToWrite: master?.needsReplicas == true ? 1 : 0
+    )
+    let listed = Set((master?.replicas ?? []).map(\.address))
+    let current = (master?.replicas ?? []).filter { $0.hasReached(max(1, settled.value)) }
+      .map(\.address)
+    // Replicas that the master lists under other names are indistinguishable, so all or none count.
+    let areOthersCurrent =
+      current.count { name in !reported.contains { $0.address == name } }
+      >= reported.count { $0.isInSync && !listed.contains($0.address) }
+    for (index, replica) in reported.enumerated() where replica.isInSync {
+      replicas[index].isInSync =
+        listed.contains(replica.address) ? current.contains(replica.address) : areOthersCurrent
+    }
+  }
+}
+
+extension TrackerStatus {
+  /// Whether a host can be lost now; nil for a fixed address, whose servers are not known.
+  package func redundancy(
+    _ rule: Redundancy.WriteRule, host: (NodeAddress) -> String = Redundancy.host(of:)
+  ) -> Redundancy? {
+    guard var layout else { return nil }
+    if !view.allowsLocks { layout.obstacle = .notServing }
+    return Redundancy(layout, rule, host: host)
+  }
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Where the servers run, and which of them could take part in a failover now.
+package struct ServerLayout: Sendable, Equatable {
+  package struct Replica: Sendable, Equatable {
+    let address: NodeAddress
+    /// As `replica-priority`: the lowest is promoted first, and 0 never.
+    let priority: Int
+    var isInSync: Bool
+
+    package init(address: NodeAddress, priority: Int, isInSync: Bool) {
+      (self.address, self.priority, self.isInSync) = (address, priority, isInSync)
+    }
+  }
+
+  package struct Shard: Sendable, Equatable {
+    package let master: NodeAddress
+    var replicas: [Replica]
+    /// The master's `min-replicas-to-write`. Probes only reveal whether it is set, and report 1.
+    package var minReplicasToWrite: Int
+
+    package init(master: NodeAddress, replicas: [Replica], minReplicasToWrite: Int) {
+      (self.master, self.replicas, self.minReplicasToWrite) = (master, replicas, minReplicasToWrite)
+    }
+  }
+
+  /// The sentinels, or a cluster's masters.
+  package struct Voters: Sendable, Equatable {
+    let ready: [NodeAddress]
+    let knownCount: Int
+    let neededCount: Int
+
+    package init(ready: [NodeAddress], knownCount: Int, quorum: Int = 0) {
+      (self.ready, self.knownCount) = (ready, knownCount)
+      neededCount = max(quorum, knownCount / 2 + 1)
+    }
+  }
+
+  /// A state in which no placement of the servers is safe.
+  enum Obstacle: Sendable { case notServing, slotMigration }
+
+  let isCluster: Bool
+  var voters: Voters
+  package var shards: [Shard]
+  var obstacle: Obstacle?
+
+  package init(isCluster: Bool, voters: Voters, shards: [Shard]) {
+    (self.isCluster, self.voters, self.shards) = (isCluster, voters, shards)
+  }
+}

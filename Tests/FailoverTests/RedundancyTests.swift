@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import Testing
+
+@testable import Failover
+
+/// Whether a host can be lost. Each letter is a host, and a shard's first letter is its master's.
+struct RedundancyTests {
+  private static let inSync = Redundancy.WriteRule.inSync(minReplicas: 1)
+
+  private func addresses(_ hosts: String) -> [NodeAddress] {
+    hosts.enumerated().map { NodeAddress(host: "\($1)", port: $0 + 1) }
+  }
+
+  private func layout(_ names: String..., sentinels: String = "abc") -> ServerLayout {
+    let shards = names.map(addresses).map { nodes in
+      ServerLayout.Shard(
+        master: nodes[0],
+        replicas: nodes.dropFirst().map { .init(address: $0, priority: 100, isInSync: true) },
+        minReplicasToWrite: 0)
+    }
+    let voters = shards.count > 1 ? shards.map(\.master) : addresses(sentinels)
+    return ServerLayout(
+      isCluster: shards.count > 1, voters: .init(ready: voters, knownCount: voters.count),
+      shards: shards)
+  }
+
+  private func risk(_ layout: ServerLayout, _ rule: Redundancy.WriteRule = inSync) -> String {
+    guard case .atRisk(let reason, let advice) = Redundancy(layout, rule) else { return "" }
+    return "\(reason). \(advice)"
+  }
+
+  @Test func onlyInSyncDurabilityProtectsEveryWrite() {
+    for layout in [layout("abc"), layout("abc", "bca", "cab")] {
+      #expect(Redundancy(layout, Self.inSync) == .protected)
+      for rule in [Redundancy.WriteRule.count(0), .count(1), .inSync(minReplicas: 0)] {
+        #expect(Redundancy(layout, rule) == .lossy)
+      }
+    }
+  }
+
+  @Test func aDeadReplicaLeavesNoneToSpare() {
+    var layout = layout("abc")
+    layout.shards[0].replicas[0].isInSync = false
+    #expect(risk(layout).contains("than durability.minReplicas (1). Restore b:2"))
+    #expect(risk(layout, .count(0)) == "")
+    layout.shards[0].minReplicasToWrite = 1
+    #expect(risk(layout, .count(0)).contains("min-replicas-to-write (1)"))
+  }
+
+  @Test func settingsThatNeedEveryReplicaAreAtRisk() {
+    for rule in [Redundancy.WriteRule.all, .count(2), .inSync(minReplicas: 2)] {
+      #expect(risk(layout("abc"), rule).hasPrefix("losing a would stop writes"))
+    }
+  }
+
+  @Test func serversOnOneHostFailTogether() {
+    #expect(risk(layout("aaa")).hasPrefix("losing a would leave no replica"))
+    #expect(risk(layout("abb")).hasPrefix("losing b would stop writes"))
+    #expect(risk(layout("abc", sentinels: "acc")).hasPrefix("losing c would leave 1 of 3 sent"))
+    let crowded = risk(layout("bac", "bca", "cab"))
+    #expect(crowded.hasPrefix("losing b would leave 1 of 3 masters"))
+    #expect(crowded.contains("switchover --spread"))
+    #expect(risk(layout("abc", "bca", "cab", "abc")).contains("2 of 4 masters"))
+  }
+
+  @Test(arguments: [
+    ("ab", 3, 2, "Restore the sentinels"), ("abc", 4, 2, "SENTINEL RESET"),
+    ("abc", 3, 3, "Lower the quorum"), ("ab", 2, 1, "at least three"), ("", 3, 2, "Restore"),
+  ])
+  func tooFewSentinelsAreAtRisk(ready: String, known: Int, quorum: Int, advice: String) {
+    var layout = layout("abc")
+    layout.voters = .init(ready: addresses(ready), knownCount: known, quorum: quorum)
+    #expect(risk(layout).contains(advice))
+  }
+
+  @Test(arguments: [(0, "Add a promotable replica"), (10, "the same replica-priority")])
+  func unequalPrioritiesAreAtRisk(priority: Int, advice: String) {
+    var layout = layout("abc")
+    layout.shards[0].replicas[0] = .init(
+      address: NodeAddress(host: "b", port: 2), priority: priority, isInSync: true)
+    #expect(risk(layout).contains(advice))
+  }
+
+  @Test func aReplicaIsInSyncOnlyIfItsMasterAgrees() {
+    var settled = SettledOffset()
+    for second: Int64 in 1...4 { settled.observe(UInt64(second * 100), at: second * 1000) }
+    let shard = layout("abc").shards[0]
+    func inSync(_ names: String, _ offsets: [UInt64?]) -> [Bool] {
+      var master = NodeIdentity(role: "master", runID: "r")
+      master.replicas = zip(addresses(names).dropFirst(), offsets).map {
+        ConnectedReplica(address: $0, offset: $1)
+      }
+      return ServerLayout.Shard(shard.master, master, shard.replicas, settled).replicas.map(
+        \.isInSync)
+    }
+    #expect(inSync("abc", [400, 300]) == [true, true])
+    #expect(inSync("abc", [99, nil]) == [false, false])
+    #expect(inSync("ab", [400]) == [true, false])
+    #expect(inSync("axy", [400, 400]) == [true, true])
+    #expect(inSync("axy", [400, 99]) == [false, false])
+  }
+
+  @Test func shardsThatReplyClusterDownAreNotServing() {
+    let cluster = SimulatedCluster()
+    let host = SimulatedHost(cluster)
+    host.outside = { probe, address in
+      guard case .answered(_, var reply)? = cluster.answer(probe, at: address) else { return nil }
+      reply.topology?.isDown = true
+      return .answered(address, reply)
+    }
+    cluster.run(for: 2000)
+    let status = host.tracker.status
+    #expect(status.cluster?.servingShardCount == 0 && !status.view.isHopeless)
+    #expect(status.view.unavailableReason?.contains("(CLUSTERDOWN) (3 of 3") == true)
+    #expect(status.redundancy(.count(0))?.isAtRisk == true)
+    host.outside = { _, _ in nil }
+    cluster.run(for: 3000)
+    #expect(host.tracker.status.cluster?.servingShardCount == 3)
+  }
+}

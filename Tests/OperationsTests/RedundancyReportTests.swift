@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Settings
+import Testing
+import Wording
+
+@testable import Operations
+
+struct RedundancyReportTests {
+  @Test(arguments: [(2, true, "protected"), (2, false, "lossy"), (1, true, "at-risk")])
+  func theStatusThePageAndTheMetricAgree(replicaCount: Int, isInSync: Bool, state: String) {
+    let nodes = ["a", "b", "c"].map { NodeAddress(host: $0, port: 1) }
+    let replicas = nodes.suffix(replicaCount).map {
+      ServerLayout.Replica(address: $0, priority: 1, isInSync: true)
+    }
+    var snapshot = Snapshot()
+    snapshot.settings.durability.mode = isInSync ? .replicated : .async
+    snapshot.settings.durability.usesInSyncSet = true
+    snapshot.monitor.view.state = .serving(isProvisional: false)
+    snapshot.monitor.layout = ServerLayout(
+      isCluster: false, voters: .init(ready: nodes, knownCount: 3),
+      shards: [.init(master: nodes[0], replicas: replicas, minReplicasToWrite: 0)])
+    let isAtRisk = state == "at-risk"
+    #expect(Fields(Fields(snapshot.status)["redundancy"]).text("state") == state)
+    #expect(Health(snapshot).headline == (isAtRisk ? "Serving, at risk" : "Serving"))
+    #expect(snapshot.metrics.contains("\nholdfast_redundant \(isAtRisk ? 0 : 1)\n"))
+    #expect(snapshot.metrics.contains(#"replicas="in-sync",min_replicas="1""#) == isInSync)
+  }
+
+  @Test func aFixedAddressPromisesNothing() {
+    #expect(Snapshot().redundancyReport.state == "unknown")
+    #expect(!Snapshot().metrics.contains("holdfast_redundant"))
+  }
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import ProxyTestKit
+import Scenarios
+import TestSupport
+import Testing
+
+/// After an event or random faults, a host is lost as soon as the status says that it can be.
+@Suite struct RedundancySweepTests {
+  private static let modes: [Scenario.Mode] = [.sentinel, .cluster]
+  private static let events: [Scenario.Event] =
+    TestRun.isLong ? Scenario.Event.allCases : [.replicaRestart]
+  /// The daemon probes each master once a second.
+  private static let detectionMilliseconds: Int64 = 1500
+
+  @Test(arguments: modes, events) func afterAnEvent(mode: Scenario.Mode, event: Scenario.Event)
+    async
+  {
+    for host in 0..<(TestRun.isFull ? 3 : 1) {
+      await Task.yield()
+      let damage = lose(host, in: Scenario(event, mode: mode))
+      #expect(damage ?? [] == [], "host \(host)")
+      if event == .replicaRestart { #expect(damage != nil, "the status never recovered") }
+    }
+  }
+
+  @Test(arguments: modes) func afterRandomFaults(mode: Scenario.Mode) async {
+    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 3 : 1)), exploring: 30) {
+      await Task.yield()
+      let scenario = Scenario(seed: seed, mode: mode)
+      #expect(lose(Int(seed % 3), in: scenario) ?? [] == [], "\(scenario)")
+    }
+  }
+
+  @Test(arguments: modes) func ignoringTheWarningStopsWrites(mode: Scenario.Mode) {
+    let scenario = Scenario(.crash, mode: mode)
+    #expect(lose(1, in: scenario) == nil)
+    let damage = lose(1, in: scenario, ignoresStatus: true) ?? []
+    #expect(damage.contains { $0.hasPrefix("noRecovery") })
+  }
+
+  /// Returns the data that was lost and the apps that did not recover; nil if the host was spared.
+  private func lose(_ host: Int, in scenario: Scenario, ignoresStatus: Bool = false) -> [String]? {
+    let simulation = ScenarioSimulation(scenario)
+    var isLost = false
+    simulation.afterLastFault = { simulation in
+      simulation.advance(within: Self.detectionMilliseconds) { false }
+      for _ in 0..<300 where !isLost {
+        simulation.advance(within: 100) { false }
+        isLost = ignoresStatus || simulation.isProtected
+      }
+      guard isLost else { return }
+      simulation.perform(
+        .disconnect, of: .hostLoss, on: simulation.target(of: .hostLoss, inRound: host))
+    }
+    simulation.runRounds()
+    print("\(scenario): host \(host) was \(isLost ? "lost" : "spared")")
+    let damage = simulation.run.findings.filter {
+      !$0.rule.dependsOnTiming || $0.rule == .noRecovery
+    }
+    return isLost ? simulation.problems + damage.examples.map(\.text) : nil
+  }
+}
+
+extension ScenarioSimulation {
+  /// The simulated nodes share one address, so the verdict is told their hosts.
+  fileprivate var isProtected: Bool {
+    var hosts: [NodeAddress: String] = [:]
+    for host in 0..<3 {
+      for node in target(of: .hostLoss, inRound: host).nodes {
+        hosts[deployment.servers.nodes[node].address] = "host \(host)"
+      }
+    }
+    return deployment.status.redundancy(.inSync(minReplicas: 1)) { hosts[$0] ?? "\($0)" }
+      == .protected
+  }
+}
