@@ -4,6 +4,7 @@ import ProxyTestKit
 import Testing
 
 @testable import Failover
+@testable import Proxy
 
 /// Nodes 0, 1 and 2 are masters, and nodes 3, 4 and 5 their replicas. Node 0 owns slot 0.
 struct ClusterTrackerTests {
