@@ -185,13 +185,32 @@ _holdfast() {
     unset 'unparsed_words[0]'
     unparsed_words=("${unparsed_words[@]}")
     case "${subcommand}" in
-    init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
+    generate|init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
         # Offer subcommand argument completions
         "_holdfast_${subcommand}"
         ;;
     *)
         # Offer subcommand completions
-        COMPREPLY+=($(compgen -W 'init config reload cluster doctor version status top events failovers clients ping report switchover drill maintenance guard sessions locks help' -- "${cur}"))
+        COMPREPLY+=($(compgen -W 'generate init config reload cluster doctor version status top events failovers clients ping report switchover drill maintenance guard sessions locks help' -- "${cur}"))
+        ;;
+    esac
+}
+
+_holdfast_generate() {
+    repeating_flags=()
+    non_repeating_flags=(--cluster --version -h --help)
+    repeating_options=()
+    non_repeating_options=(--maxmemory --output)
+    __holdfast_offer_flags_options -1
+
+    # Offer option value completions
+    case "${prev}" in
+    '--maxmemory')
+        return
+        ;;
+    '--output')
+        __holdfast_add_completions -d
+        return
         ;;
     esac
 }
@@ -199,13 +218,16 @@ _holdfast() {
 _holdfast_init() {
     repeating_flags=()
     non_repeating_flags=(--force --no-fast-failover --no-repoint-replicas --no-host-loss --no-durability --no-exactly-once --tls --version -h --help)
-    repeating_options=(--sentinels)
+    repeating_options=(--sentinels --cluster)
     non_repeating_options=(--redis --master --output --listen --redis-password-file --redis-username --sentinel-password-file --sentinel-username --tls-ca-file --tls-cert-file --tls-key-file --tls-server-name)
     __holdfast_offer_flags_options -1
 
     # Offer option value completions
     case "${prev}" in
     '--sentinels')
+        return
+        ;;
+    '--cluster')
         return
         ;;
     '--redis')
@@ -434,11 +456,14 @@ _holdfast_status() {
     repeating_flags=()
     non_repeating_flags=(--brief --json --version -h --help)
     repeating_options=()
-    non_repeating_options=(--socket --password-file)
+    non_repeating_options=(--wait-redundant --socket --password-file)
     __holdfast_offer_flags_options 0
 
     # Offer option value completions
     case "${prev}" in
+    '--wait-redundant')
+        return
+        ;;
     '--socket')
         __holdfast_add_completions -f
         return

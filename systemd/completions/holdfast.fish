@@ -23,8 +23,10 @@ function __holdfast_parse_tokens -S
     case 'holdfast'
         __holdfast_parse_subcommand 0 'socket=' 'password-file=' 'version' 'h/help'
         switch $unparsed_tokens[1]
+        case 'generate'
+            __holdfast_parse_subcommand -r 1 'cluster' 'maxmemory=' 'output=' 'version' 'h/help'
         case 'init'
-            __holdfast_parse_subcommand -r 1 'sentinels=+' 'redis=' 'master=' 'output=' 'listen=' 'force' 'no-fast-failover' 'no-repoint-replicas' 'no-host-loss' 'no-durability' 'no-exactly-once' 'redis-password-file=' 'redis-username=' 'sentinel-password-file=' 'sentinel-username=' 'tls' 'tls-ca-file=' 'tls-cert-file=' 'tls-key-file=' 'tls-server-name=' 'version' 'h/help'
+            __holdfast_parse_subcommand -r 1 'sentinels=+' 'cluster=+' 'redis=' 'master=' 'output=' 'listen=' 'force' 'no-fast-failover' 'no-repoint-replicas' 'no-host-loss' 'no-durability' 'no-exactly-once' 'redis-password-file=' 'redis-username=' 'sentinel-password-file=' 'sentinel-username=' 'tls' 'tls-ca-file=' 'tls-cert-file=' 'tls-key-file=' 'tls-server-name=' 'version' 'h/help'
         case 'config'
             __holdfast_parse_subcommand 0 'version' 'h/help'
             switch $unparsed_tokens[1]
@@ -48,7 +50,7 @@ function __holdfast_parse_tokens -S
         case 'version'
             __holdfast_parse_subcommand 0 'version' 'h/help'
         case 'status'
-            __holdfast_parse_subcommand 0 'brief' 'json' 'socket=' 'password-file=' 'version' 'h/help'
+            __holdfast_parse_subcommand 0 'brief' 'wait-redundant=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
         case 'top'
             __holdfast_parse_subcommand 0 'once' 'interval=' 'json' 'socket=' 'password-file=' 'version' 'h/help'
         case 'events'
@@ -156,6 +158,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast" h help' -s 'h' -l 'help' -d 'Show help information.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'generate' -d 'Write the files for a new deployment on three Debian hosts.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'init' -d 'Write a configuration file for your Redis deployment.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'config' -d 'Check a configuration file or show active settings.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'reload' -d 'Reload the configuration and show what changed.'
@@ -176,12 +179,18 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "h
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'sessions' -d 'Inspect, revoke and maintain sessions.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'locks' -d 'List the locks that this host holds or waits for.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast" -eq 1' -fa 'help' -d 'Show subcommand help information.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" cluster' -l 'cluster' -d 'Use a cluster of three shards instead of Sentinel, with three nodes on each host.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" maxmemory' -l 'maxmemory' -d 'The memory limit of each Redis node.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" output' -l 'output' -d 'The directory to create.' -rfa '(__holdfast_complete_directories)'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" version' -l 'version' -d 'Show the version.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init"' -l 'sentinels' -d 'Comma-separated sentinels, instead of <address>.' -rfka ''
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init"' -l 'cluster' -d 'Comma-separated cluster nodes, instead of <address>.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" redis' -l 'redis' -d 'A single Redis, instead of <address>.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" master' -l 'master' -d 'The master\'s name, if the sentinels monitor several.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" output' -l 'output' -d 'The file to write.' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" listen' -l 'listen' -d 'The socket for apps, if you run the daemon without systemd.' -rF
-complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" force' -l 'force' -d 'Replace an existing configuration. A backup is kept.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" force' -l 'force' -d 'Update an existing configuration. Its other settings and a backup are kept.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-fast-failover' -l 'no-fast-failover' -d 'Leave crashes to the servers\' timeout. Implies --no-host-loss.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-repoint-replicas' -l 'no-repoint-replicas' -d 'Leave it to Sentinel to point replicas at a new master.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-host-loss' -l 'no-host-loss' -d 'Leave a lost host to the servers\' timeout.'
@@ -241,6 +250,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast version" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast version" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast status" brief' -l 'brief' -d 'Print a one-line summary.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast status" wait-redundant' -l 'wait-redundant' -d 'Wait up to this long until service would survive the loss of any one host, or exit with 1.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast status" json' -l 'json' -d 'Print JSON instead of text.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast status" socket' -l 'socket' -d 'The daemon\'s socket. (default: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast status" password-file' -l 'password-file' -d 'A file with the socket\'s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default: $HOLDFAST_PASSWORD_FILE)' -rF

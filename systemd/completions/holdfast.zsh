@@ -53,6 +53,7 @@ _holdfast() {
     case "${state}" in
     command)
         local -ar subcommands=(
+            'generate:Write the files for a new deployment on three Debian hosts.'
             'init:Write a configuration file for your Redis deployment.'
             'config:Check a configuration file or show active settings.'
             'reload:Reload the configuration and show what changed.'
@@ -78,7 +79,7 @@ _holdfast() {
         ;;
     arg)
         case "${words[1]}" in
-        init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
+        generate|init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
             "_holdfast_${words[1]}" && ret=0
             ;;
         esac
@@ -88,16 +89,32 @@ _holdfast() {
     return "${ret}"
 }
 
+_holdfast_generate() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '*:address:'
+        '--cluster[Use a cluster of three shards instead of Sentinel, with three nodes on each host.]'
+        '--maxmemory[The memory limit of each Redis node.]:size:'
+        '--output[The directory to create.]:path:_files -/'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
 _holdfast_init() {
     local -i ret=1
     local -ar arg_specs=(
         '*:address:'
         '*--sentinels[Comma-separated sentinels, instead of <address>.]:list:'
+        '*--cluster[Comma-separated cluster nodes, instead of <address>.]:list:'
         '--redis[A single Redis, instead of <address>.]:address:'
         '--master[The master'\''s name, if the sentinels monitor several.]:name:'
         '--output[The file to write.]:path:_files'
         '--listen[The socket for apps, if you run the daemon without systemd.]:path:_files'
-        '--force[Replace an existing configuration. A backup is kept.]'
+        '--force[Update an existing configuration. Its other settings and a backup are kept.]'
         '--no-fast-failover[Leave crashes to the servers'\'' timeout. Implies --no-host-loss.]'
         '--no-repoint-replicas[Leave it to Sentinel to point replicas at a new master.]'
         '--no-host-loss[Leave a lost host to the servers'\'' timeout.]'
@@ -280,6 +297,7 @@ _holdfast_status() {
     local -i ret=1
     local -ar arg_specs=(
         '--brief[Print a one-line summary.]'
+        '--wait-redundant[Wait up to this long until service would survive the loss of any one host, or exit with 1.]:seconds:'
         '--json[Print JSON instead of text.]'
         '--socket[The daemon'\''s socket. (default\: $HOLDFAST_SOCKET, or /run/holdfast/holdfast.sock)]:path:_files'
         '--password-file[A file with the socket'\''s password, if listen.passwordFile is set. Required for sessions, switchover, drill and maintenance. (default\: $HOLDFAST_PASSWORD_FILE)]:path:_files'

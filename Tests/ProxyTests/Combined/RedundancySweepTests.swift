@@ -16,7 +16,7 @@ import Testing
   @Test(arguments: modes, events) func afterAnEvent(mode: Scenario.Mode, event: Scenario.Event)
     async
   {
-    for host in 0..<(TestRun.isFull ? 3 : 1) {
+    for host in 0..<(TestRun.isLong ? 3 : 1) {
       await Task.yield()
       let damage = lose(host, in: Scenario(event, mode: mode))
       #expect(damage ?? [] == [], "host \(host)")
@@ -24,15 +24,15 @@ import Testing
     }
   }
 
-  @Test(arguments: modes) func afterRandomFaults(mode: Scenario.Mode) async {
-    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 3 : 1)), exploring: 30) {
+  @Test(.longTier, arguments: modes) func afterRandomFaults(mode: Scenario.Mode) async {
+    for seed in TestRun.seeds(1...3, exploring: 30) {
       await Task.yield()
       let scenario = Scenario(seed: seed, mode: mode)
       #expect(lose(Int(seed % 3), in: scenario) ?? [] == [], "\(scenario)")
     }
   }
 
-  @Test(arguments: modes) func ignoringTheWarningStopsWrites(mode: Scenario.Mode) {
+  @Test(.longTier, arguments: modes) func ignoringTheWarningStopsWrites(mode: Scenario.Mode) {
     let scenario = Scenario(.crash, mode: mode)
     #expect(lose(1, in: scenario) == nil)
     let damage = lose(1, in: scenario, ignoresStatus: true) ?? []
