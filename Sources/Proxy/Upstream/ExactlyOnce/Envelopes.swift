@@ -83,6 +83,8 @@ struct Envelopes: UpstreamComponent {
     guard entry.kind != .stamp, let index = table.find(command),
       case .pass = table.facts(index).route
     else { return .staysOutside }
+    // A cluster does not replicate messages, and redirects `SPUBLISH` differently in a transaction.
+    if table.facts(index).rule == .publish, configuration.cluster != nil { return .staysOutside }
     guard table.facts(index).isWrite, entry.kind.isAppCommand, let client = clients[entry.client],
       client.usesStamps
     else { return .mayJoin }
