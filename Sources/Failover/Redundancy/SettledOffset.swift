@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A master's replication offset of a few seconds ago, which every healthy replica has acknowledged.
+/// A master's offset of a few seconds ago, which every healthy replica has acknowledged.
 struct SettledOffset {
   /// Replicas acknowledge once a second.
   private static let ageMilliseconds: Int64 = 2000
