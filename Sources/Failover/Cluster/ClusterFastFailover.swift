@@ -89,6 +89,7 @@ struct ClusterFastFailover {
   private var requestedAt = Int64.min / 2
   /// The failovers after disk errors, by each shard's first slot.
   private var flapping: [Int?: FlappingLimit] = [:]
+  private var cooldown = VoteCooldown()
 
   mutating func readMaintenance(_ value: Maintenance, at time: Int64) {
     guard time >= maintenanceReadAt else { return }
@@ -114,6 +115,7 @@ struct ClusterFastFailover {
     _ actions: inout [ClusterAction]
   ) {
     let voters = input.table.shards.compactMap { $0 }.filter { !$0.slots.isEmpty }
+    cooldown.update(masterIDs: Set(voters.map(\.masterID)), at: input.now)
     let faulty = voters.compactMap { shard in
       Self.incident(of: shard, input, holds, silentHosts, probes).map { (shard: shard, new: $0) }
     }
@@ -170,6 +172,9 @@ struct ClusterFastFailover {
     var request: ForcedFailover?
     var obstacle: String?
     do throws(Obstacle) {
+      guard !cooldown.applies(to: shard.masterID) else {
+        throw Obstacle("it was replaced seconds ago, so the masters would refuse to vote")
+      }
       try checkMajority(electorate, incident, input, probes)
       let planned = try plan(shard, at: address, &incident, input, probes)
       try checkVotersKnowCandidate(of: planned, shard, electorate, incident, input, &probes)

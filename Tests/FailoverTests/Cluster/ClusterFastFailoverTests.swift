@@ -46,6 +46,17 @@ struct ClusterFastFailoverTests {
     #expect(other.forced == [] && host.forced.count == 1)
   }
 
+  @Test func noElectionIsForcedWhileVotersWouldRefuse() {
+    for replica in [3, 0] {
+      cluster.promote(replica)
+      cluster.run(for: 2000)
+    }
+    kill(andRun: 5000)
+    expectRefusal("it was replaced seconds ago, so the masters would refuse to vote")
+    cluster.run(for: 3500)
+    #expect(host.route(0) == 3 && host.forced.count == 1)
+  }
+
   @Test func theReplicaWithTheMostDataIsChosen() {
     cluster.nodes[6].offset += 1
     kill(andRun: 400)
