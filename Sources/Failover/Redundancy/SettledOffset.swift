@@ -10,7 +10,7 @@ struct SettledOffset {
   private var next: (offset: UInt64, seenAt: Int64) = (0, .min / 2)
 
   mutating func observe(_ offset: UInt64?, at now: Int64) {
-    // Only a new offset proves that the acknowledgements beside it are new too.
+    // Only a new offset proves that the acknowledgments in the same reply are recent.
     guard let offset, offset != latest else { return }
     latest = offset
     if now - next.seenAt >= Self.ageMilliseconds { (value, next) = (next.offset, (offset, now)) }

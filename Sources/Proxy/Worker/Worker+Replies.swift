@@ -82,7 +82,7 @@ extension Worker {
   ) {
     link.upstream.envelopes.receive(reply, link, wire) { unwrapped in
       guard !link.isDiscarding else { return deliverTooLarge(link) }
-      // An error inside `EXEC`'s reply needs a frame that says so.
+      // `frame` describes `EXEC`'s array, so an error inside it needs its own frame.
       var scanner = ReplyScanner(limits: configuration.replyLimits)
       let error =
         unwrapped.first == UInt8(ascii: "-") ? try? scanner.next(in: unwrapped, from: 0) : nil

@@ -16,7 +16,7 @@ struct ServerFile {
 
   var text: String { lines.map { "\($0)\n" }.joined() }
 
-  /// Sets a directive beside its explanation, or at the end if the template lacks it.
+  /// Replaces a directive's line in the template, or appends one if the template lacks it.
   mutating func set(_ directive: String, _ value: String) {
     let line = "\(directive) \(value)"
     if let index = index(of: directive) { lines[index] = line } else { lines += ["", line] }

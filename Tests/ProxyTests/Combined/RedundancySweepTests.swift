@@ -63,7 +63,7 @@ import Testing
 }
 
 extension ScenarioSimulation {
-  /// The simulated nodes share one address, so the verdict is told their hosts.
+  /// The simulated nodes share one address, so this maps each node to its host.
   fileprivate var isProtected: Bool {
     var hosts: [NodeAddress: String] = [:]
     for host in 0..<3 {
