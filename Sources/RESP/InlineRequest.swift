@@ -5,7 +5,7 @@
 ///
 /// Double quotes allow the escapes `\n \r \t \b \a \xHH`, and `\` before any other byte. Single
 /// quotes allow only `\'`. A closing quote must be followed by whitespace or the end of the line.
-func splitInline(_ line: UnsafeRawBufferPointer) -> [[UInt8]]? {
+package func splitInline(_ line: UnsafeRawBufferPointer) -> [[UInt8]]? {
   var words: [[UInt8]] = []
   var position = 0
   while true {

@@ -2,6 +2,7 @@
 import Failover
 import Glibc
 import NIOCore
+import RESP
 import Settings
 
 /// A node's `redis.conf`, with the files that it includes.
@@ -160,30 +161,8 @@ struct NodeFile: Sendable {
     return (0..<Int(found.gl_pathc)).compactMap { found.gl_pathv[$0].map { String(cString: $0) } }
   }
 
-  /// Splits a line at blanks outside quotes. `CONFIG REWRITE` escapes non-ASCII bytes as `\xHH`.
-  static func arguments(of line: Substring) -> [String] {
-    let (double, single, backslash) = (UInt8(ascii: "\""), UInt8(ascii: "'"), UInt8(ascii: "\\"))
-    var rest = Array(line.utf8).drop { $0 <= 0x20 }
-    var words: [String] = []
-    while !rest.isEmpty {
-      var word: [UInt8] = []
-      var quote: UInt8?
-      while let byte = rest.popFirst(), byte != quote, quote != nil || byte > 0x20 {
-        if quote == nil, byte == double || byte == single {
-          quote = byte
-        } else if byte == backslash, quote == double || quote == single && rest.first == single {
-          let escaped = rest.popFirst() ?? backslash
-          let digits = escaped == UInt8(ascii: "x") ? rest.prefix(2) : []
-          let coded = UInt8(String(decoding: digits, as: UTF8.self), radix: 16)
-          if coded != nil { rest = rest.dropFirst(2) }
-          word.append(coded ?? escaped)
-        } else {
-          word.append(byte)
-        }
-      }
-      words.append(String(decoding: word, as: UTF8.self))
-      rest = rest.drop { $0 <= 0x20 }
-    }
-    return words
+  /// Redis splits its configuration like inline requests, and itself rejects unbalanced quotes.
+  private static func arguments(of line: Substring) -> [String] {
+    (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map { String(decoding: $0, as: UTF8.self) }
   }
 }
