@@ -31,6 +31,9 @@ struct NodeFile: Sendable {
 
   var isReplica: Bool { directives["replicaof"]?.last.flatMap { Int($0) } != nil }
 
+  /// Redis saves snapshots unless `save ""` turns them off.
+  var savesSnapshots: Bool { directives["save"] != [""] }
+
   /// Resolves a path as Redis does, which changes to `dir` as soon as it reads that directive.
   func inDataDirectory(_ name: String) -> String {
     name.hasPrefix("/") ? name : "\(directory)/\(name)"
@@ -162,7 +165,9 @@ struct NodeFile: Sendable {
   }
 
   /// Redis splits its configuration like inline requests, and itself rejects unbalanced quotes.
-  private static func arguments(of line: Substring) -> [String] {
-    (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map { String(decoding: $0, as: UTF8.self) }
+  static func arguments(of line: Substring) -> [String] {
+    (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map {
+      String(decoding: $0, as: UTF8.self)
+    }
   }
 }

@@ -7,6 +7,11 @@ struct NodeReport: Sendable {
   /// Whether it has replicated since it started, and so may have writes that are on no disk.
   var hasReplicated: Bool
   var linkDownTime = Duration.zero
+  /// Whether it has keys or is loading them. Only ``Servers/reports(of:)`` checks this.
+  var hasData = false
+
+  /// Whether this replica could lose writes by copying its returning master.
+  func mayBeAhead(isMasterEmpty: Bool) -> Bool { hasReplicated || isMasterEmpty && hasData }
 }
 
 /// The answers of several servers to one query.
@@ -28,10 +33,12 @@ struct Answers<Value: Sendable>: Sendable {
 
 extension Answers<NodeReport> {
   /// Why a master must not return to these replicas. Nil after a cold start, in which no replica
-  /// has more than its own disk held.
-  func whyMasterMustWait(for replicas: [NodeAddress]) -> String? {
-    if let replica = replicas.first(where: { self[$0]?.hasReplicated == true }) {
-      return "replica \(replica) may have newer data, and no failover has replaced this master yet"
+  /// has more than its own disk held, unless the master has lost its data.
+  func whyMasterMustWait(for replicas: [NodeAddress], isEmpty: Bool) -> String? {
+    if let replica = replicas.first(where: { self[$0]?.mayBeAhead(isMasterEmpty: isEmpty) == true })
+    {
+      let master = isEmpty ? "this empty master" : "this master"
+      return "replica \(replica) may have newer data, and no failover has replaced \(master) yet"
     }
     return replicas.first { self[$0] == nil }.map {
       "replica \(silence(of: $0)), and may have newer data"

@@ -25,6 +25,13 @@ struct Servers: Sendable {
         linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down))
     }
 
+    /// Loading is checked first, so that a load that ends between the replies is not missed.
+    fileprivate func hasData() async throws -> Bool {
+      let replies = try await ask([["INFO", "persistence"], ["INFO", "keyspace"]])
+      return replies.first?.infoField("loading") != "0"
+        || replies.last?.text?.contains("keys=") != false
+    }
+
     /// Throws a ``GuardError`` unless the command succeeds.
     func require(_ command: String...) async throws {
       let name = command.prefix(2).joined(separator: " ")
@@ -70,7 +77,12 @@ struct Servers: Sendable {
   }
 
   func reports(of addresses: [NodeAddress]) async -> Answers<NodeReport> {
-    await each(addresses) { try await open($0).report() }
+    await each(addresses) { address in
+      let connection = try await open(address)
+      var report = try await connection.report()
+      report.hasData = try await connection.hasData()
+      return report
+    }
   }
 
   private func open(_ address: NodeAddress) async throws(ServerProbe.Failure) -> Connection {

@@ -23,7 +23,8 @@ struct ClusterGuard: GuardedTopology {
     let timeout = Duration.milliseconds(
       file["cluster-node-timeout"].flatMap { Int32($0) } ?? 15_000)
     let reports = await nodes.reports(of: survey.replicas)
-    switch survey.startVerdict(reports, electionTime: timeout * 2 + .seconds(2)) {
+    let electionTime = timeout * 2 + .seconds(2)
+    switch survey.startVerdict(reports, isEmpty: file.isDataMissing, electionTime: electionTime) {
     case .rejoin: return .done("Starting, because another master has taken over the slots.")
     case .startAsMaster:
       return .done("Starting as a master, because no known replica has outlived it.")

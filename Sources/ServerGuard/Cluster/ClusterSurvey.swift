@@ -71,22 +71,26 @@ struct ClusterSurvey {
 
   /// - Parameters:
   ///   - reports: Those of ``replicas``.
+  ///   - isEmpty: Whether the node has lost its data.
   ///   - electionTime: How long after losing its master a replica may still be elected normally.
-  func startVerdict(_ reports: Answers<NodeReport>, electionTime: Duration) -> StartVerdict {
+  func startVerdict(_ reports: Answers<NodeReport>, isEmpty: Bool, electionTime: Duration)
+    -> StartVerdict
+  {
+    let ahead = reports.values.filter { $0.value.mayBeAhead(isMasterEmpty: isEmpty) }
     if tables.values.contains(where: isReplaced) {
-      let late = replicas.first { tables[$0] != nil && reports[$0]?.hasReplicated == true }
+      let late = replicas.first { tables[$0] != nil && ahead[$0] != nil }
       return late.map { .wait("replica \($0) does not follow the new master yet") } ?? .rejoin
     }
-    guard let reason = reports.whyMasterMustWait(for: replicas) else { return .startAsMaster }
+    guard let reason = reports.whyMasterMustWait(for: replicas, isEmpty: isEmpty) else {
+      return .startAsMaster
+    }
     // Only if every replica answers is it certain that none has won an election unseen.
     let all = replicas.compactMap { reports[$0] }
-    let holders = all.filter(\.hasReplicated)
+    let holders = replicas.compactMap { ahead[$0] }
     guard all.count == followers.count, followers.allSatisfy(isAnswering),
       holders.allSatisfy({ $0.linkDownTime >= electionTime }),
       let highest = holders.map(\.identity.offset).max(),
-      let best = successors.first(where: {
-        reports[$0]?.hasReplicated == true && reports[$0]?.identity.offset == highest
-      })
+      let best = successors.first(where: { ahead[$0]?.identity.offset == highest })
     else { return .wait(reason) }
     return .promote(best, hasMajority: hasMajority)
   }

@@ -19,7 +19,10 @@ struct SentinelGuard: GuardedTopology {
   func prepareStart() async throws -> Attempt {
     let survey = await survey()
     let reports = await nodes.reports(of: survey.replicas + survey.polls.compactMap(\.master))
-    switch survey.startVerdict(isConfiguredAsReplica: file.isReplica, isOwn: file.isOwn, reports) {
+    let verdict = survey.startVerdict(
+      isConfiguredAsReplica: file.isReplica, isEmpty: file.isDataMissing, isOwn: file.isOwn, reports
+    )
+    switch verdict {
     case .startAsReplica: return .done("Starting as a replica.")
     case .startAsMaster:
       if file.isReplica { try file.removeReplicaOf() }

@@ -50,11 +50,13 @@ struct SentinelSurvey {
   var replicas: [NodeAddress] { polls.flatMap { $0.replicas ?? [] }.map(\.address).distinct }
 
   /// - Parameters:
+  ///   - isEmpty: Whether the node has lost its data.
   ///   - isOwn: Whether an address is the starting node's. A node that does not recognize its
   ///     address waits for itself, which is safe.
   ///   - nodes: The reports of ``master`` and ``replicas``.
   func startVerdict(
-    isConfiguredAsReplica: Bool, isOwn: (NodeAddress) -> Bool, _ nodes: Answers<NodeReport>
+    isConfiguredAsReplica: Bool, isEmpty: Bool, isOwn: (NodeAddress) -> Bool,
+    _ nodes: Answers<NodeReport>
   ) -> StartVerdict {
     // Replicas must not wait, because a master waits for them after a cold start.
     if isConfiguredAsReplica, master.map(isOwn) != true { return .startAsReplica }
@@ -75,7 +77,7 @@ struct SentinelSurvey {
     if polls.contains(where: { $0.unannouncedCount > 0 }) {
       return .wait("a replica with replica-announced no may have newer data")
     }
-    if let reason = nodes.whyMasterMustWait(for: replicas.filter { !isOwn($0) }) {
+    if let reason = nodes.whyMasterMustWait(for: replicas.filter { !isOwn($0) }, isEmpty: isEmpty) {
       return .wait(reason)
     }
     // Without a failover, the sentinels' files may have been reset, rather than the node's.

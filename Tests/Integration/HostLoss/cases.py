@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 import event_check
-from guarded_events import GUARDED_EVENTS, LOST_MAJORITY, cold_start
+from guarded_events import GUARDED_EVENTS, LOST_MAJORITY, cold_start, cold_start_with_empty_master
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
 from hostlab.oracle import LOST, Symptoms
@@ -43,6 +43,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "guarded clean restart, TLS and ACLs", Case(
         partial(event_check.check, GUARDED_EVENTS["clean restart"]), secured)
     yield "guarded cold start", Case(cold_start, plain)
+    yield "guarded cold start, empty master", Case(cold_start_with_empty_master, plain)
     if plain.is_cluster:
         yield "guarded crash of two masters", Case(partial(event_check.check, LOST_MAJORITY), plain)
     yield "false alarms", Case(false_alarms, plain)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Events on hosts that run `holdfast guard` as its systemd drop-in does. routine_events.py has their controls."""
 import itertools
+import shutil
 from pathlib import Path
 
 from hostlab.lab import SERVER_HOSTS, HostLab
@@ -122,6 +123,17 @@ def cold_start(lab: HostLab, _settings: list[str]) -> Symptoms:
     guards.start(*(replica for shard in lab.shards for replica in shard[1:]))
     guards.finish(waiting)
     guards.start(*(shard[0] for shard in lab.shards))
+    return {} if key in lab.stored_keys() else {LOST: f"{key} is missing"}
+
+
+def cold_start_with_empty_master(lab: HostLab, _settings: list[str]) -> Symptoms:
+    guards, master, key = Guards(lab), lab.first_master, f"{lab.key_prefix}kept"
+    lab.wait_for_replicas(lab.shards[0], key)
+    lab.shut_down(*lab.shards[0])
+    shutil.rmtree(lab.directory_of(master) / "appendonlydir")
+    guards.start(*lab.shards[0][1:])
+    lab.set_timeouts(ELECTION_TIMEOUT_MILLISECONDS)
+    guards.start(master)
     return {} if key in lab.stored_keys() else {LOST: f"{key} is missing"}
 
 

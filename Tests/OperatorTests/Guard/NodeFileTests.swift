@@ -27,6 +27,17 @@ import Testing
     #expect(try !file("include \(path).inc\nreplicaof no one").isReplica)
   }
 
+  @Test(arguments: [88, 1000])
+  func looksForDataInTheFileThatRedisLoads(byteCount: Int) throws {
+    _ = try file(String(repeating: "#", count: byteCount), suffix: ".inc")
+    let snapshots = "dir \(path).missing\ndbfilename \(path).inc\n"
+    let appendOnly = snapshots + "appendonly yes\n"
+    #expect(try file(snapshots).isDataMissing == (byteCount == 88))
+    #expect(try file(appendOnly + "appendfilename \(path).inc").isDataMissing == (byteCount == 88))
+    #expect(try file(appendOnly).isDataMissing)
+    #expect(try !file(snapshots + "save ''").isDataMissing)
+  }
+
   @Test func rejectsACycleAndASentinelsFile() {
     #expect(throws: GuardError.self) { try self.file("include \(self.path)") }
     #expect(throws: GuardError.self) { try self.file("sentinel monitor m 10.0.0.1 6379 2") }

@@ -6,7 +6,7 @@ import Testing
 
 /// The rule: a node returns as master only if every replica has answered that it has no newer data.
 @Suite struct StartVerdictTests {
-  enum Replica: CaseIterable { case silent, restarted, live }
+  enum Replica: CaseIterable { case silent, empty, restarted, live }
 
   private static let nodes = (1...5).map { NodeAddress(host: "10.0.0.\($0)", port: 6379) }
 
@@ -16,13 +16,15 @@ import Testing
     for (index, state) in zip(1..., replicas) where state != .silent {
       answers.values[Self.nodes[index]] = NodeReport(
         identity: NodeIdentity(role: "slave", runID: "\(index)", offset: UInt64(index)),
-        hasReplicated: state == .live, linkDownTime: .seconds(10))
+        hasReplicated: state == .live, linkDownTime: .seconds(10), hasData: state != .empty)
     }
     return answers
   }
 
   /// - Parameter named: For each of three sentinels that answers, the index of its master.
-  private func verdict(named: [Int], _ reports: Answers<NodeReport>, isReplica: Bool = false)
+  private func verdict(
+    named: [Int], _ reports: Answers<NodeReport>, isReplica: Bool = false, isEmpty: Bool = false
+  )
     -> SentinelSurvey.StartVerdict?
   {
     var answers = Answers<SentinelPoll>()
@@ -34,7 +36,8 @@ import Testing
         replicas: (0..<3).filter { $0 != master }.map { ReplicaRecord(address: Self.nodes[$0]) })
     }
     let verdict = SentinelSurvey(answers)
-      .startVerdict(isConfiguredAsReplica: isReplica, isOwn: { $0 == Self.nodes[0] }, reports)
+      .startVerdict(
+        isConfiguredAsReplica: isReplica, isEmpty: isEmpty, isOwn: { $0 == Self.nodes[0] }, reports)
     if case .wait = verdict { return nil }
     return verdict
   }
@@ -42,7 +45,9 @@ import Testing
   @Test(arguments: Replica.allCases, Replica.allCases)
   func withSentinel(first: Replica, second: Replica) {
     let reports = reports(first, second)
-    let isCold = first == .restarted && second == .restarted
+    let isCold = Set([first, second]).isSubset(of: [.empty, .restarted])
+    let isNew = first == .empty && second == .empty
+    #expect(verdict(named: [0, 0], reports, isEmpty: true) == (isNew ? .startAsMaster : nil))
     #expect(verdict(named: [0, 0], reports) == (isCold ? .startAsMaster : nil))
     #expect(verdict(named: [0, 0], reports, isReplica: true) == (isCold ? .startAsMaster : nil))
     #expect(verdict(named: [0, 1, 1], reports) == .follow(Self.nodes[1]))
@@ -74,12 +79,13 @@ import Testing
   }
 
   private func verdict(
-    tables: [Int: ClusterNodeTable], _ reports: Answers<NodeReport>, electionSeconds: Int = 11
+    tables: [Int: ClusterNodeTable], _ reports: Answers<NodeReport>, isEmpty: Bool = false,
+    electionSeconds: Int = 11
   ) -> ClusterSurvey.StartVerdict? {
     let saved = table(of: 0)
     let byAddress = Dictionary(uniqueKeysWithValues: tables.map { (Self.nodes[$0], $1) })
     let verdict = ClusterSurvey(own: saved.nodes[0], saved: saved, tables: byAddress)
-      .startVerdict(reports, electionTime: .seconds(electionSeconds))
+      .startVerdict(reports, isEmpty: isEmpty, electionTime: .seconds(electionSeconds))
     if case .wait = verdict { return nil }
     return verdict
   }
@@ -90,7 +96,9 @@ import Testing
     var tables = [3: table(of: 3)]
     if first != .silent { tables[1] = table(of: 1) }
     if second != .silent { tables[2] = table(of: 2) }
-    let isCold = first == .restarted && second == .restarted
+    let isCold = Set([first, second]).isSubset(of: [.empty, .restarted])
+    let isNew = first == .empty && second == .empty
+    #expect(verdict(tables: tables, reports, isEmpty: true) == (isNew ? .startAsMaster : nil))
     #expect(verdict(tables: tables, reports) == (isCold ? .startAsMaster : nil))
     guard !isCold else { return }
     let best = tables.count < 3 ? nil : Self.nodes[second == .live ? 2 : 1]
@@ -99,6 +107,13 @@ import Testing
       let expected = best.map { ClusterSurvey.StartVerdict.promote($0, hasMajority: hasMajority) }
       #expect(verdict(tables: tables, reports, electionSeconds: 10) == expected)
     }
+  }
+
+  @Test func anEmptyMasterIsReplacedByAReplicaWithData() {
+    let tables = [1: table(of: 1), 2: table(of: 2)]
+    let verdict = verdict(
+      tables: tables, reports(.restarted, .empty), isEmpty: true, electionSeconds: 10)
+    #expect(verdict == .promote(Self.nodes[1], hasMajority: false))
   }
 
   @Test func aReplacedMasterWaitsUntilNoReplicaFollowsIt() {
