@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Selects the replica that stands in a forced election.
+enum CandidateSelection {
+  /// Chooses the replica with the highest offset. Ties go to the host with the fewest masters, and
+  /// then to the lowest id, so all hosts agree.
+  static func plan(
+    replacing master: NodeIdentity, of shard: ShardTable.Shard, at address: NodeAddress,
+    _ incident: inout ShardIncident,
+    _ input: ClusterInput, _ probes: ClusterProbes
+  ) throws(ElectionObstacle) -> ForcedFailover {
+    let isCoordinated = incident.cause == .diskError
+    func rank(_ request: ForcedFailover) -> (UInt64, Int) {
+      (
+        isCoordinated ? 0 : request.offset,
+        -input.voters.count { $0.address?.host == request.replica.host }
+      )
+    }
+    var best: ForcedFailover?
+    var epoch: UInt64 = 0
+    var refusing: [ClusterMember] = []
+    var connectedIDs: Set<String> = []
+    for replica in input.replicas(of: shard) {
+      // A dead replica cannot win. One that is only silent may have the most data.
+      let isDead = replica.isFailed || probes.result(at: replica.address) == .failed(.refused)
+      if isDead, probes.identity(of: replica) == nil {
+        if !replica.isFailed { refusing.append(replica) }
+        continue
+      }
+      // The cluster never replaces a restarted master, so a loading replica must not block this.
+      if incident.cause == .restart, case .failed(let failure) = probes.result(at: replica.address),
+        failure.isLoading || input.now - incident.since > MasterRestart.checkMilliseconds
+      {
+        continue
+      }
+      let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
+      epoch = max(epoch, topology.currentEpoch)
+      for node in topology.table.nodes where node.isConnected { connectedIDs.insert(node.id) }
+      guard replica.allowsFailover, identity.replicationID == master.replicationID,
+        identity.offset >= master.offset,
+        !isCoordinated || identity.isLinkedToMaster && !identity.hasDiskError
+      else { continue }
+      let request = ForcedFailover(
+        replica: target, master: address, masterID: shard.masterID,
+        currentEpoch: topology.currentEpoch, offset: identity.offset, isCoordinated: isCoordinated)
+      if best.map({ rank(request) > rank($0) }) ?? true { best = request }
+    }
+    if let known = incident.epoch, known != epoch { incident.epochChangedAt = input.now }
+    incident.epoch = epoch
+    // A replica that its siblings still reach is alive, and may have the most data.
+    if let replica = refusing.first(where: { connectedIDs.contains($0.id) }) {
+      let name = replica.address?.description ?? replica.id
+      throw ElectionObstacle("replica \(name) refuses connections only from this host")
+    }
+    guard let best else {
+      throw ElectionObstacle(
+        "no replica that may be promoted has all of its data"
+          + (isCoordinated ? " and can save to disk" : ""))
+    }
+    guard best.currentEpoch == epoch else { throw ElectionObstacle("an election is in progress") }
+    return best
+  }
+
+  /// A replica's recent report that it has lost this master.
+  private static func evidence(
+    from replica: ClusterMember, _ shard: ShardTable.Shard, _ incident: ShardIncident,
+    _ input: ClusterInput, _ probes: ClusterProbes
+  ) throws(ElectionObstacle) -> (NodeAddress, NodeIdentity, ClusterReply.Topology) {
+    guard let address = replica.address, let latest = probes.identity(of: replica),
+      let report = probes[address]?.lastTopology, let topology = report.reply.topology,
+      incident.isFresh(report.at, at: input.now)
+    else {
+      throw ElectionObstacle(
+        "replica \(replica.address?.description ?? replica.id) does not answer")
+    }
+    guard !latest.isMaster, topology.table.myself?.masterID == shard.masterID else {
+      throw ElectionObstacle("replica \(address) no longer follows it")
+    }
+    let isOnBus =
+      incident.cause == .gone
+      && topology.table.nodes.contains { $0.id == shard.masterID && $0.isConnected }
+    // Links to a lost host stay open. The detector closes the replication link, and judges that.
+    let isConnected = latest.isLinkedToMaster || report.reply.identity.isLinkedToMaster || isOnBus
+    // A replica with another history has already copied the restarted master.
+    let mustBeDisconnected =
+      incident.cause == .gone
+      || incident.cause == .restart && latest.replicationID == incident.master?.replicationID
+    guard !isConnected || !mustBeDisconnected || incident.silence != nil else {
+      throw ElectionObstacle("replica \(address) is still connected to it")
+    }
+    return (address, report.reply.identity, topology)
+  }
+}
