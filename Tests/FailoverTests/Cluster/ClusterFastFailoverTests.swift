@@ -88,6 +88,29 @@ struct ClusterFastFailoverTests {
     expectRefusal("no replica that may be promoted has all of its data")
   }
 
+  @Test(arguments: [3, 6])
+  func noElectionIsForcedIfALaggingReplicaCouldWinTheNext(lagging: Int) {
+    cluster.nodes[lagging].offset -= 1
+    kill(andRun: 1700)
+    expectRefusal("replica a\(lagging):7000 lags, and could win if a forced election failed")
+  }
+
+  @Test func aReplicaThatHasJustReturnedMustHaveAllOfTheCandidatesData() {
+    cluster.set(6, .dead)
+    cluster.run(for: 2200)
+    cluster.set(6, .running)
+    cluster.nodes[3].offset += 1
+    kill(andRun: 1700)
+    expectRefusal("replica a6:7000 lags, and could win if a forced election failed")
+  }
+
+  @Test func aLaggingReplicaThatCannotBePromotedIsIgnored() {
+    for node in cluster.nodes.indices { cluster.nodes[node].lines[6].allowsFailover = false }
+    cluster.nodes[6].offset -= 1
+    kill(andRun: 400)
+    #expect(host.route(0) == 3)
+  }
+
   @Test func aSilentReplicaMayHaveTheMostData() {
     cluster.set(6, .frozen)
     kill(andRun: 1700)

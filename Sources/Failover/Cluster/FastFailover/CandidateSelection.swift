@@ -18,6 +18,7 @@ enum CandidateSelection {
     }
     var best: ForcedFailover?
     var epoch: UInt64 = 0
+    var promotable: [(address: NodeAddress, node: NodeIdentity)] = []
     var refusing: [ClusterMember] = []
     var connectedIDs: Set<String> = []
     for replica in input.replicas(of: shard) {
@@ -36,7 +37,9 @@ enum CandidateSelection {
       let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
       epoch = max(epoch, topology.currentEpoch)
       for node in topology.table.nodes where node.isConnected { connectedIDs.insert(node.id) }
-      guard replica.allowsFailover, identity.replicationID == master.replicationID,
+      guard replica.allowsFailover else { continue }
+      promotable.append((target, identity))
+      guard identity.replicationID == master.replicationID,
         identity.offset >= master.offset,
         !isCoordinated || identity.isLinkedToMaster && !identity.hasDiskError
       else { continue }
@@ -58,7 +61,28 @@ enum CandidateSelection {
           + (isCoordinated ? " and can save to disk" : ""))
     }
     guard best.currentEpoch == epoch else { throw ElectionObstacle("an election is in progress") }
+    // The cluster holds its own election only for a master that is gone.
+    if incident.cause == .gone { try checkRivals(promotable, of: best, master) }
     return best
+  }
+
+  /// A candidate that loses a forced election cannot stand in the cluster's own, which a sibling then
+  /// wins. So no sibling that can stand may lack acknowledged writes.
+  private static func checkRivals(
+    _ promotable: [(address: NodeAddress, node: NodeIdentity)], of best: ForcedFailover,
+    _ master: NodeIdentity
+  ) throws(ElectionObstacle) {
+    // Redis does not elect a replica that has not synchronized since it started.
+    let histories = [master.replicationID, master.secondReplicationID]
+    let rivals = promotable.filter { histories.contains($0.node.replicationID) }
+    // Writes do not wait for a replica that is still catching up after a resync.
+    let wereAllReplicating =
+      master.replicaCount >= rivals.count && master.replicas.allSatisfy(\.hasAcknowledged)
+    let required = wereAllReplicating ? master.offset : best.offset
+    if let rival = rivals.first(where: { $0.node.offset < required }) {
+      throw ElectionObstacle(
+        "replica \(rival.address) lags, and could win if a forced election failed")
+    }
   }
 
   /// A replica's recent report that it has lost this master.
