@@ -129,10 +129,10 @@ def cold_start(lab: HostLab, _settings: list[str]) -> Symptoms:
 def cold_start_with_empty_master(lab: HostLab, _settings: list[str]) -> Symptoms:
     guards, master, key = Guards(lab), lab.first_master, f"{lab.key_prefix}kept"
     lab.wait_for_replicas(lab.shards[0], key)
+    lab.set_timeouts(ELECTION_TIMEOUT_MILLISECONDS)
     lab.shut_down(*lab.shards[0])
     shutil.rmtree(lab.directory_of(master) / "appendonlydir")
     guards.start(*lab.shards[0][1:])
-    lab.set_timeouts(ELECTION_TIMEOUT_MILLISECONDS)
     guards.start(master)
     return {} if key in lab.stored_keys() else {LOST: f"{key} is missing"}
 

@@ -216,5 +216,4 @@ struct ClusterFastFailover {
     }
     return incident.master ?? last.reply.identity
   }
-
 }

@@ -59,5 +59,4 @@ struct Electorate {
     }
     throw ElectionObstacle("too few masters know that \(request.replica) is its replica")
   }
-
 }

@@ -39,7 +39,6 @@ struct ShardIncident {
   func isFresh(_ time: Int64?, at now: Int64) -> Bool {
     time ?? .min >= max(since, now - Self.evidenceAgeMillisecondsMax)
   }
-
 }
 
 /// Why no election may be forced for an incident.
