@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// The names of the keys that hold the stamps of exactly-once writes.
+package enum StampKey {
+  /// The key of each database without a cluster.
+  package static let name = "holdfast:stamps"
+  /// The Lua equivalent of ``matches(_:)``, as an expression about the variable `k`.
+  package static let luaCondition = "k=='\(name)' or k:find('^\(name):{[^}]+}$')"
+
+  private static let beforeTag = Array("\(name):{".utf8)
+
+  /// Returns the key of a cluster's shard, given the hash tag of one of its slots.
+  package static func name(tag: String) -> String { "\(name):{\(tag)}" }
+
+  /// Whether a key has one of those two forms. Any other key with their prefix is an app's.
+  package static func matches(_ key: some Collection<UInt8>) -> Bool {
+    guard key.starts(with: beforeTag) else { return key.elementsEqual(name.utf8) }
+    let rest = key.dropFirst(beforeTag.count)
+    let tag = rest.prefix { $0 != UInt8(ascii: "}") }
+    return !tag.isEmpty && tag.count == rest.count - 1
+  }
+}
