@@ -118,4 +118,57 @@ struct RedundancyTests {
     cluster.run(for: 3000)
     #expect(host.tracker.status.cluster?.servingShardCount == 3)
   }
+
+  @Test func advisesWaitingOnlyIfThatHelps() {
+    var layout = layout("abc")
+    layout.shards[0].replicas[0].isInSync = false
+    #expect(risk(layout).hasSuffix("(1). Restore b:2 (down or not replicating)."))
+    layout.shards[0].replicas[0].isConnected = true
+    #expect(risk(layout).hasSuffix("(1). Wait for b:2 to catch up."))
+    #expect(risk(layout, .inSync(minReplicas: 2)).contains("(2). Add a promotable replica"))
+
+    let (shard, alone) = (layout.shards[0], NodeIdentity(role: "master", runID: "r"))
+    layout.shards[0] = ServerLayout.Shard(shard.master, alone, shard.replicas, SettledOffset())
+    #expect(risk(layout).contains("Restore b:2 and c:3"))
+  }
+
+  /// Sentinels 2 and 3 list each other with these flags; nil omits the peer.
+  private func riskAfterPoll(_ driver: inout TrackerDriver, flags: InstanceFlags?) -> String? {
+    for number in 2...3 {
+      var peers = [PeerSentinel(address: TrackerDriver.sentinels[0], id: "id-1")]
+      if let flags {
+        let other = 5 - number
+        let address = TrackerDriver.sentinels[other - 1]
+        peers.append(PeerSentinel(address: address, id: "id-\(other)", flags: flags))
+      }
+      driver.poll(number, names: TrackerDriver.a, peers: peers)
+    }
+    guard let voters = driver.tracker.status.layout?.voters else { return nil }
+    return risk(ServerLayout(isCluster: false, voters: voters, shards: []))
+  }
+
+  @Test(arguments: [false, true]) func sentinelsThatCannotReachEachOtherAreAtRisk(isListed: Bool) {
+    var driver = SentinelIdentityTests.settled()
+    let text = riskAfterPoll(&driver, flags: isListed ? InstanceFlags.subjectivelyDown : nil) ?? ""
+    #expect(text.hasPrefix("losing sentinel-1 would leave no sentinel with enough votes"))
+    #expect(text.contains("sentinel-2:26379 cannot reach sentinel-3:26379"))
+  }
+
+  @Test func riskEndsAsSoonAsAPeerReturns() {
+    var driver = SentinelIdentityTests.settled()
+    _ = riskAfterPoll(&driver, flags: InstanceFlags.subjectivelyDown)
+    driver.polls = []
+    driver.announce(2, "-sdown", "sentinel id-3 sentinel-3 26379 @ sessions 10.0.0.1 6379")
+    let refreshed = driver.polls.filter { $0.withLists }.map { $0.sentinel }
+    #expect(refreshed.contains(TrackerDriver.sentinels[1]))
+    let text = riskAfterPoll(&driver, flags: InstanceFlags.disconnected)
+    #expect(text == "")
+  }
+
+  @Test func oneSentinelThatCanCollectTheVotesIsEnough() {
+    var layout = layout("abc")
+    let sentinels = layout.voters.ready
+    layout.voters.unreachablePeers = [sentinels[1]: [sentinels[2]]]
+    #expect(risk(layout) == "")
+  }
 }

@@ -60,7 +60,7 @@ extension ServerLayout {
     let counts = Dictionary(grouping: voters.ready, by: host).mapValues(\.count)
     let fullest = counts.max { ($0.value, $1.key) < ($1.value, $0.key) }
     let left = voters.ready.count - (fullest?.value ?? 0)
-    guard left < voters.neededCount else { return nil }
+    guard left < voters.neededCount else { return partitionRisk(host) }
     let noun = isCluster ? "masters" : "sentinels"
     let advice =
       if voters.ready.count < voters.knownCount {
@@ -77,6 +77,25 @@ extension ServerLayout {
       reason: "losing \(fullest?.key ?? "a host") would leave \(left) of \(voters.knownCount) "
         + "\(noun), and a failover needs \(voters.neededCount)", advice: advice)
   }
+
+  /// Enough sentinels survive each loss, but one of them must also be able to collect their votes.
+  private func partitionRisk(_ host: (NodeAddress) -> String) -> Redundancy? {
+    for lost in voters.ready.map(host) {
+      let left = voters.ready.filter { host($0) != lost }
+      let gaps = left.compactMap { candidate -> String? in
+        let missing = (voters.unreachablePeers[candidate] ?? []).filter { left.contains($0) }
+        guard let peer = missing.first, left.count - missing.count < voters.neededCount else {
+          return nil
+        }
+        return "\(candidate) cannot reach \(peer)"
+      }
+      guard gaps.count == left.count, let gap = gaps.first else { continue }
+      return .atRisk(
+        reason: "losing \(lost) would leave no sentinel with enough votes (\(gap))",
+        advice: "Check the network between the sentinels, their passwords and announce-ip.")
+    }
+    return nil
+  }
 }
 
 extension ServerLayout.Shard {
@@ -85,7 +104,12 @@ extension ServerLayout.Shard {
   {
     for lost in ([master] + replicas.map(\.address)).map(host) {
       guard let (effect, advice) = outage(rule, isLost: { host($0) == lost }) else { continue }
-      return .atRisk(reason: "losing \(lost) would \(effect)", advice: advice)
+      // If the outage remains with every replica in sync, waiting or restoring is not enough.
+      var restored = self
+      for index in replicas.indices { restored.replicas[index].isInSync = true }
+      let fix = restored.outage(rule, isLost: { host($0) == lost })?.advice ?? advice
+      return .atRisk(
+        reason: "losing \(lost) would \(effect)", advice: fix == advice ? fix : "\(fix) \(advice)")
     }
     return nil
   }
@@ -130,9 +154,14 @@ extension ServerLayout.Shard {
   }
 
   private var replicaAdvice: String {
-    let absent = replicas.filter { !$0.isInSync }.map(\.address.description).sorted()
+    let behind = replicas.filter { !$0.isInSync }
+    guard !behind.isEmpty else { return "Add a promotable replica of \(master) on another host." }
+    func names(_ listed: [ServerLayout.Replica]) -> String {
+      listed.map(\.address.description).sorted().joined(separator: " and ")
+    }
+    let absent = behind.filter { !$0.isConnected }
     return absent.isEmpty
-      ? "Add a promotable replica of \(master) on another host."
-      : "Restore \(absent.joined(separator: " and ")), or wait for replication to catch up."
+      ? "Wait for \(names(behind)) to catch up."
+      : "Restore \(names(absent)) (down or not replicating)."
   }
 }

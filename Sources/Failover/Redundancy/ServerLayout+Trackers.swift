@@ -10,10 +10,17 @@ extension ServerLayout {
       [.up, .silent].contains($0.opinion) && $0.report?.master == input.view.address
         && seen.insert($0.id).inserted
     }
-    let voters = Voters(
-      // A seed may be an alias or a load balancer, which hides the sentinel's host.
-      ready: ready.map { record in peers.first { $0.id == record.id }?.address ?? record.address },
-      knownCount: set.knownIDs.count, quorum: set.neededCount(input.votes))
+    // A seed may be an alias or a load balancer, which hides the sentinel's host.
+    func announcedAddress(_ record: SentinelRecord) -> NodeAddress {
+      peers.first { $0.id == record.id }?.address ?? record.address
+    }
+    var voters = Voters(
+      ready: ready.map(announcedAddress), knownCount: set.knownIDs.count,
+      quorum: set.neededCount(input.votes))
+    for record in ready {
+      let unreachable = ready.filter { !record.reaches($0) }
+      voters.unreachablePeers[announcedAddress(record)] = unreachable.map(announcedAddress)
+    }
     self.init(isCluster: false, voters: voters, shards: [])
     guard let master = input.generation else { return }
     let replicas = (lists.ofMaster ?? []).map { replica in
@@ -23,9 +30,10 @@ extension ServerLayout {
             && !$0.isReportedAsMaster
         }
       }
+      let isLost = input.lostReplicas.contains(replica.address)
       return Replica(
-        address: replica.address, priority: replica.priority,
-        isInSync: isHealthy && !input.lostReplicas.contains(replica.address))
+        address: replica.address, priority: replica.priority, isInSync: isHealthy && !isLost,
+        isConnected: !replica.flags.isDown && !isLost)
     }
     shards = [Shard(master.address, master.lastIdentity, replicas, settled)]
   }
@@ -42,9 +50,10 @@ extension ServerLayout {
       let replicas = shard.followerIDs.compactMap { id -> Replica? in
         guard let member = tracker.members[id], let address = member.address else { return nil }
         let isLinked = tracker.probes.identity(of: member)?.isLinkedToMaster == true
+        let isUp = !member.isFailed && !member.isSuspected
         return Replica(
           address: address, priority: member.allowsFailover ? 1 : 0,
-          isInSync: isLinked && !member.isMaster && !member.isFailed && !member.isSuspected)
+          isInSync: isLinked && !member.isMaster && isUp, isConnected: isUp)
       }
       let settled = tracker.publishers[owner.index].settledOffset
       shards.append(Shard(address, tracker.probes.identity(of: master), replicas, settled))
@@ -53,6 +62,15 @@ extension ServerLayout {
       isCluster: true, voters: Voters(ready: ready, knownCount: status.owners.count), shards: shards
     )
     obstacle = status.unassignedSlotCount > 0 ? .notServing : isMigrating ? .slotMigration : nil
+  }
+}
+
+extension SentinelRecord {
+  /// Like `SENTINEL CKQUORUM`, this reads only `s_down`, whose events refresh the list. No event
+  /// ends `disconnected`, so that flag would linger after a peer's return.
+  fileprivate func reaches(_ other: SentinelRecord) -> Bool {
+    let usable = (peers ?? []).filter { !$0.flags.contains(.subjectivelyDown) }
+    return other.id == id || usable.contains { $0.id == other.id }
   }
 }
 
@@ -75,6 +93,9 @@ extension ServerLayout.Shard {
     for (index, replica) in reported.enumerated() where replica.isInSync {
       replicas[index].isInSync =
         listed.contains(replica.address) ? current.contains(replica.address) : areOthersCurrent
+    }
+    for (index, replica) in reported.enumerated() where !listed.contains(replica.address) {
+      replicas[index].isConnected = false
     }
   }
 }

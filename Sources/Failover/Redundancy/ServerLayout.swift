@@ -7,9 +7,12 @@ package struct ServerLayout: Sendable, Equatable {
     /// As `replica-priority`: the lowest is promoted first, and 0 never.
     let priority: Int
     var isInSync: Bool
+    /// Whether it is up and connected to its master, so that it can catch up without help.
+    var isConnected: Bool
 
-    package init(address: NodeAddress, priority: Int, isInSync: Bool) {
+    package init(address: NodeAddress, priority: Int, isInSync: Bool, isConnected: Bool = false) {
       (self.address, self.priority, self.isInSync) = (address, priority, isInSync)
+      self.isConnected = isConnected
     }
   }
 
@@ -29,6 +32,8 @@ package struct ServerLayout: Sendable, Equatable {
     let ready: [NodeAddress]
     let knownCount: Int
     let neededCount: Int
+    /// For each ready sentinel, the ready peers that it cannot ask for their votes.
+    package var unreachablePeers: [NodeAddress: [NodeAddress]] = [:]
 
     package init(ready: [NodeAddress], knownCount: Int, quorum: Int = 0) {
       (self.ready, self.knownCount) = (ready, knownCount)
