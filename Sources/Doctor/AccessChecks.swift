@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 #if canImport(Glibc)
   import Glibc
@@ -29,7 +30,7 @@ extension Doctor {
       : facts.reachableNodes.first { node in
         // Mutual TLS keeps out clients without a certificate.
         let isGuarded = node.settings["tls-auth-clients"] == "yes" && node.settings["port"] == "0"
-        return !isLoopback(node.host) && !isGuarded
+        return !NodeAddress.isLoopback(host: node.host) && !isGuarded
       }
   }
 
@@ -125,7 +126,7 @@ extension Doctor {
     guard let allowed = facts.allowedNetworks else { return [] }
     let networks = allowed.compactMap { IPNetwork($0) }
     return (facts.sentinels + facts.nodes).compactMap { server in
-      guard !isLoopback(server.host), let address = IPNetwork(server.host),
+      guard !NodeAddress.isLoopback(host: server.host), let address = IPNetwork(server.host),
         !networks.contains(where: { $0.contains(address) })
       else { return nil }
       return Finding(

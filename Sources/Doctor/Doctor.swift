@@ -4,7 +4,8 @@
 package enum Doctor {
   /// All findings, the most severe first.
   package static func examine(_ facts: DeploymentFacts) -> [Finding] {
-    let failoverChecks = facts.cluster == nil ? sentinelChecks + replicationChecks : clusterChecks
+    let voterChecks = sentinelChecks + sentinelViewChecks + sentinelSettingChecks
+    let failoverChecks = facts.cluster == nil ? voterChecks + replicationChecks : clusterChecks
     let checks =
       hostChecks + failoverChecks + durabilityChecks + memoryChecks + limitChecks + accessChecks
       + featureChecks + restartChecks

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 // Whether a failover would find an eligible replica with recent data.
 extension Doctor {
@@ -76,7 +77,7 @@ extension Doctor {
   }
 
   private static let replicaHosts: Check = { facts in
-    guard let master = facts.master, !isLoopback(master.host) else { return [] }
+    guard let master = facts.master, !NodeAddress.isLoopback(host: master.host) else { return [] }
     return facts.replicas.filter { $0.host == master.host }.map {
       Finding(
         .warning, "replica-with-master", $0.address, "this replica runs on the master's host",
@@ -282,7 +283,7 @@ extension Doctor {
   }
 
   private static let masterHost: Check = { facts in
-    guard let master = facts.master, !isLoopback(master.host) else { return [] }
+    guard let master = facts.master, !NodeAddress.isLoopback(host: master.host) else { return [] }
     let together = facts.sentinels.filter { $0.host == master.host }.count
     // With two sentinels each of them is needed, wherever it runs.
     guard together > 0, facts.sentinels.count > 2,

@@ -42,7 +42,17 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
     host.contains(":") || host.utf8.allSatisfy { (0x30...0x39).contains($0) || $0 == 0x2e }
   }
 
-  package var isLoopback: Bool { host.hasPrefix("127.") || host == "::1" || host == "localhost" }
+  package var isLoopback: Bool { Self.isLoopback(host: host) }
+
+  package static func isLoopback(host: String) -> Bool {
+    host.hasPrefix("127.") || localhostNames.contains(host)
+  }
+
+  /// Whether a listener here is certainly private to this host. ``isLoopback`` also accepts a host
+  /// name that merely starts with `127.`.
+  package var isLocalhost: Bool { Self.localhostNames.contains(host) }
+
+  private static let localhostNames = ["127.0.0.1", "::1", "localhost"]
 
   /// `host:port`, an IPv6 literal in brackets.
   public var description: String {

@@ -41,9 +41,6 @@ extension NodeAddress {
     return inet_pton(family, text, &address) == 1
   }
 
-  /// Whether only processes of this host can connect.
-  var isLoopback: Bool { ["127.0.0.1", "::1", "localhost"].contains(host) }
-
   private static func isNameByte(_ byte: UInt8) -> Bool {
     switch byte {
     case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
@@ -74,7 +71,7 @@ extension Format where Value == NodeAddress {
     Format(
       "127.0.0.1:port, [::1]:port or localhost:port", type: "address", text: { $0.description }
     ) { text in
-      NodeAddress(written: text, defaultPort: 6390).flatMap { $0.isLoopback ? $0 : nil }
+      NodeAddress(written: text, defaultPort: 6390).flatMap { $0.isLocalhost ? $0 : nil }
     }
   }
 }

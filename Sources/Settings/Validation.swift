@@ -219,7 +219,7 @@ extension Reader {
       complain(
         about: "metrics.listen", "\(listen) is already used by \(key); choose another address")
     }
-    let isOpen = NodeAddress(written: listen).map { !$0.isLoopback } ?? false
+    let isOpen = NodeAddress(written: listen).map { !$0.isLocalhost } ?? false
     let isEncrypted = metrics.certificateFile != nil && metrics.keyFile != nil
     let missing = ([("passwordFile", metrics.passwordFile)] + files)
       .filter { $0.1 == nil && !wrong.contains("metrics.\($0.0)") }.map { "metrics.\($0.0)" }
