@@ -144,13 +144,11 @@ struct SessionKill: Procedure {
   }
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
-    let revoked = flow.revoked.all
-    if !revoked.isEmpty {
-      var revocation = PendingRevocation(members: revoked, hasPlainIDs: context.storesPlainIDs)
-      revocation.user = user
+    if let revocation = flow.revoked.revocations(context).first {
       logouts = adoption.map { revocation.includingCopies(in: $0.namespace) } ?? [revocation]
       if !isConfirmed { pendingRevocations = logouts }
     }
-    return .reply(Confirmation.reply(count: Int64(revoked.count), isConfirmed: isConfirmed))
+    let count = Int64(flow.revoked.all.count)
+    return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
   }
 }
