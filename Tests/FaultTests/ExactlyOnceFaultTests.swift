@@ -103,6 +103,14 @@ import Testing
       let app = try await daemon.connect()
       try await Self.awaitRegistration(on: redis)
       #expect(try await app.command("RANDOMKEY") == .null)
+      for suffix in ["2", ":", ":user", ":{}", ":{a", ":{a}:b", ":{a}{b}"] {
+        let key = Self.key + suffix
+        try await redis.command("SET", key, "1")
+        #expect(try await app.command("RANDOMKEY") == .text(key))
+        #expect(try await app.command("KEYS", "*") == .array([.text(key)]))
+        #expect(try await app.command("SCAN", "0").elements?.last == .array([.text(key)]))
+        try await redis.command("DEL", key)
+      }
       try await app.command("RPUSH", "jobs", "a")
       #expect(try await app.command("DBSIZE") == .integer(1))
       #expect(try await app.command("KEYS", "*") == .array([.text("jobs")]))

@@ -76,7 +76,7 @@ final class ClusterRouter: WorkerComponent {
       let owner = map.owner(upstream.id.index)
       upstream.ownsKeys = owner != nil || map.owners.isEmpty && upstream.id == .primary
       let slots = owner.map { [$0.lastSlot, $0.firstSlot] } ?? []
-      upstream.stampState.keys = Set(slots).sorted(by: >).map(StampKey.init)
+      upstream.stampState.keys = Set(slots).sorted(by: >).map(StampSet.init)
       if owner == nil, upstream.held.barrier.isImporting { continue }
       upstream.held.useBarrierKeys(in: slots)
     }

@@ -45,7 +45,7 @@ struct KeysScanner: UpstreamComponent {
       if case .error(let text)? = value { return endKeys(client, error: text) }
       return endKeys(client, error: "ERR KEYS failed: Redis sent an unexpected reply to SCAN")
     }
-    for case .bulk(let key) in keys where !key.starts(with: StampKey.prefix.utf8) { scan.add(key) }
+    for case .bulk(let key) in keys where !StampKey.matches(key) { scan.add(key) }
     client.keysScan = scan
     if scan.keys.count > configuration.keysMax {
       return endKeys(client, error: ErrorReply.tooManyKeys(configuration.keysMax))

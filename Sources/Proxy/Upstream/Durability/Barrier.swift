@@ -123,10 +123,11 @@ struct Barrier {
       parts[0].hasSuffix("message")
     else { return false }
     let (name, payload) = (parts[parts.count - 2], parts[parts.count - 1])
+    let key: Substring = name.drop { $0 != ":" }.dropFirst()
     return name == channel || name.hasPrefix("__keyspace@0__:\(channel):")
       || name.hasPrefix("__keyevent@0__:") && payload.hasPrefix("\(channel):")
-      || name.hasPrefix("__keyspace@") && name.drop { $0 != ":" }.hasPrefix(":\(StampKey.prefix)")
-      || name.hasPrefix("__keyevent@") && payload.hasPrefix(StampKey.prefix)
+      || name.hasPrefix("__keyspace@") && StampKey.matches(key.utf8)
+      || name.hasPrefix("__keyevent@") && StampKey.matches(payload.utf8)
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {

@@ -3,7 +3,7 @@ import RESP
 
 /// A transaction that carries a ``Stamp``, and the parser of the replies that it adds.
 ///
-/// On a shared link, it is `MULTI; stamp; commands; EXEC`, after ``StampKey/silentWrite``. The
+/// On a shared link, it is `MULTI; stamp; commands; EXEC`, after ``StampSet/silentWrite``. The
 /// elements of `EXEC`'s reply then look like the commands' own replies. An app's transaction gets
 /// the stamp before its `EXEC`.
 /// Commands are numbered by ``InFlightQueue/answeredCount``.

@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
-/// Replaces the commands that would reveal a ``StampKey`` with read-only scripts that omit it.
+/// Replaces the commands that would reveal a ``StampSet`` with read-only scripts that omit it.
 /// Their arguments are the master's stamp keys, separated by spaces, and then the command.
 struct HiddenStamps {
   private static let scripts = [
     "DBSIZE":
       "for k in ARGV[1]:gmatch('%S+') do if redis.pcall('EXISTS',k)==1 then r=r-1 end end return r",
-    "SCAN": "for i=#r[2],1,-1 do if r[2][i]:find(p) then table.remove(r[2],i) end end return r",
+    "SCAN": "for i=#r[2],1,-1 do if own(r[2][i]) then table.remove(r[2],i) end end return r",
     "RANDOMKEY":
-      "for i=1,100 do if not(r and r:find(p)) then return r end r=redis.call('RANDOMKEY') end",
+      "for i=1,100 do if not(r and own(r)) then return r end r=redis.call('RANDOMKEY') end",
   ].mapValues {
     Array(
-      ("local p,r='^\(StampKey.prefix)',redis.pcall(unpack(ARGV,2)) "
+      ("local function own(k) return \(StampKey.luaCondition) end "
+        + "local r=redis.pcall(unpack(ARGV,2)) "
         + "if type(r)=='table' and r.err then return r end \($0)").utf8)
   }
 
@@ -24,7 +26,7 @@ struct HiddenStamps {
     index == size || index == scan || index == random
   }
 
-  static func rewritten(_ name: String, _ arguments: RequestArguments, hiding keys: [StampKey])
+  static func rewritten(_ name: String, _ arguments: RequestArguments, hiding keys: [StampSet])
     -> [UInt8]?
   {
     guard let script = scripts[name] else { return nil }

@@ -4,11 +4,11 @@ import RESP
 /// A number that Redis stores atomically with some writes. Any later master has a prefix of this
 /// master's history, so its copy of the number shows whether it has those writes.
 ///
-/// Stamps are scores in a ``StampKey``, with a member for each connection.
+/// Stamps are scores in a ``StampSet``, with a member for each connection.
 final class Stamp {
   enum Finding { case absent, present, unknown }
 
-  let key: StampKey
+  let key: StampSet
   let database: Int
   /// The member that proves that ``counter`` was not deleted (see ``StampRegistry``).
   let writer: String
@@ -23,7 +23,7 @@ final class Stamp {
   /// The position of its latest lookup (see ``Stamps``).
   var lookup: UInt64?
 
-  init(key: StampKey, database: Int, writer: String, counter: String, number: Int64) {
+  init(key: StampSet, database: Int, writer: String, counter: String, number: Int64) {
     self.key = key
     (self.database, self.writer, self.counter, self.number) = (database, writer, counter, number)
   }

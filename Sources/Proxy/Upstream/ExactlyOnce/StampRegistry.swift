@@ -10,13 +10,13 @@ import RESP
 struct StampRegistry {
   struct Writer {
     let id: String
-    let key: StampKey
+    let key: StampSet
     /// The last stamp. It starts at the time in microseconds, by which old members are pruned.
     var number: Int64
     /// How many connections of each link were lost with a stamp in flight.
     fileprivate var lossCounts: [Int: Int] = [:]
 
-    init(id: String, key: StampKey, wallMicroseconds: Int64) {
+    init(id: String, key: StampSet, wallMicroseconds: Int64) {
       (self.id, self.key, number) = (id, key, wallMicroseconds)
     }
 
@@ -24,7 +24,7 @@ struct StampRegistry {
 
     /// Also fails if Redis refuses a command that stamps need later.
     var registration: [[UInt8]] {
-      let oldest = number - StampKey.lifetimeMilliseconds * 1000
+      let oldest = number - StampSet.lifetimeMilliseconds * 1000
       return [
         .command(["MULTI"]), .command(["ZREMRANGEBYSCORE", key.name, "-inf", "\(oldest)"]),
         key.add(id, score: number), key.refresh, check,
@@ -38,7 +38,7 @@ struct StampRegistry {
     case check(Writer)
   }
 
-  private static let rotationMilliseconds = StampKey.lifetimeMilliseconds / 5
+  private static let rotationMilliseconds = StampSet.lifetimeMilliseconds / 5
   private static let busyCheckMilliseconds: Int64 = 100
   private static let idleCheckMilliseconds: Int64 = 5000
 

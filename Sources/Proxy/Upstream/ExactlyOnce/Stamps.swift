@@ -6,7 +6,7 @@ import RESP
 struct Stamps: UpstreamComponent {
   struct State {
     /// Writers register in the first key. A shard has a second one in case that slot is migrating.
-    var keys = [StampKey(slot: nil)]
+    var keys = [StampSet(slot: nil)]
     /// By database.
     var registries: [Int: StampRegistry] = [:]
     /// Whether any registration has succeeded, so that there is a key to hide.
@@ -144,6 +144,6 @@ struct Stamps: UpstreamComponent {
     guard !isTransient, !upstream.stampState.isRefusalLogged else { return }
     upstream.stampState.isRefusalLogged = true
     let text = "durability.exactlyOnce is suspended: \(error.prefix(200))"
-    context.note(.masterRefuses(text), about: StampKey.prefix)
+    context.note(.masterRefuses(text), about: StampKey.name)
   }
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// The sorted set that holds the stamps of a database or of a cluster's shard.
-struct StampKey: Equatable {
-  static let prefix = "holdfast:stamps"
+struct StampSet: Equatable {
   static let lifetimeMilliseconds: Int64 = 600_000
 
   /// A cluster rejects a transaction that names two slots, but not a script with an undeclared key.
@@ -24,7 +24,7 @@ struct StampKey: Equatable {
 
   /// - Parameter slot: One of the shard's slots; nil without a cluster.
   init(slot: HashSlot?) {
-    name = slot.map { "\(Self.prefix):{\($0.tag)}" } ?? Self.prefix
+    name = slot.map { StampKey.name(tag: $0.tag) } ?? StampKey.name
     refresh = .command(["PEXPIRE", name, "\(Self.lifetimeMilliseconds)"])
     silentWrite = .command(["CLIENT", "REPLY", "SKIP"]) + refresh
     let arguments = slot == nil ? ["ZADD", name] : ["EVAL", Self.script, "0", name]
