@@ -33,6 +33,10 @@ struct CommandReader {
 
   func name(of command: [UInt8]) -> String? { index(of: command).map { table[$0].name } }
 
+  func isLookup(_ command: [UInt8]) -> Bool {
+    index(of: command).map { table.facts($0).isLookup } ?? false
+  }
+
   func isWrite(_ command: [UInt8]) -> Bool {
     withArguments(command) { isWrite(table.find($0), $0) }
   }

@@ -3,7 +3,7 @@
 extension CommandTable {
   static let listRows: [CommandRow] = [
     .read("LINDEX", 3, .one),
-    .read("LLEN", 2, .one),
+    .lookup("LLEN", 2, .one),
     .read("LPOS", -3, .one),
     .read("LRANGE", 4, .one),
 
@@ -32,11 +32,11 @@ extension CommandTable {
   ]
 
   static let setRows: [CommandRow] = [
-    .read("SCARD", 2, .one),
+    .lookup("SCARD", 2, .one),
     .read("SDIFF", -2, .all),
     .read("SINTER", -2, .all),
     .read("SINTERCARD", -3, .counted),
-    .read("SISMEMBER", 3, .one),
+    .lookup("SISMEMBER", 3, .one),
     .read("SMEMBERS", 2, .one),
     .read("SMISMEMBER", -3, .one),
     .read("SRANDMEMBER", -2, .one),
@@ -54,12 +54,12 @@ extension CommandTable {
   ]
 
   static let hashRows: [CommandRow] = [
-    .read("HEXISTS", 3, .one),
-    .read("HGET", 3, .one),
+    .lookup("HEXISTS", 3, .one),
+    .lookup("HGET", 3, .one),
     .read("HGETALL", 2, .one),
     .read("HKEYS", 2, .one),
-    .read("HLEN", 2, .one),
-    .read("HMGET", -3, .one),
+    .lookup("HLEN", 2, .one),
+    .lookup("HMGET", -3, .one),
     .read("HRANDFIELD", -2, .one),
     .read("HSCAN", -3, .one),
     .read("HSTRLEN", 3, .one),

@@ -3,14 +3,14 @@
 extension CommandTable {
   static let keyRows: [CommandRow] = [
     .read("DUMP", 2, .one),
-    .read("EXISTS", -2, .all),
+    .lookup("EXISTS", -2, .all),
     .read("EXPIRETIME", 2, .one),
     .read("PEXPIRETIME", 2, .one),
-    .read("PTTL", 2, .one),
+    .lookup("PTTL", 2, .one),
     .read("RANDOMKEY", 1),
     .read("SCAN", -2),
-    .read("TTL", 2, .one),
-    .read("TYPE", 2, .one),
+    .lookup("TTL", 2, .one),
+    .lookup("TYPE", 2, .one),
     // Changes only the access time.
     .read("TOUCH", -2, .all),
     .local("KEYS", 2, .keys),

@@ -9,6 +9,7 @@ struct CommandRow: Sendable {
   let route: Route
   var isWrite = false
   var isAdding = false
+  var isLookup = false
   var keys = KeyPositions.none
   var rule = ArgumentRule.none
   var subcommands: [CommandRow] = []
@@ -31,6 +32,11 @@ struct CommandRow: Sendable {
     _ name: String, _ arity: Int16, _ keys: KeyPositions = .none, by rule: ArgumentRule = .none
   ) -> CommandRow {
     CommandRow(name: name, arity: arity, replay: .read, route: .pass, keys: keys, rule: rule)
+  }
+
+  /// A common read whose cost does not grow with a collection.
+  static func lookup(_ name: String, _ arity: Int16, _ keys: KeyPositions) -> CommandRow {
+    CommandRow(name: name, arity: arity, replay: .read, route: .pass, isLookup: true, keys: keys)
   }
 
   /// A forwarded command that Redis marks as write or may-replicate.

@@ -2,7 +2,7 @@
 
 extension CommandTable {
   static let sortedSetRows: [CommandRow] = [
-    .read("ZCARD", 2, .one),
+    .lookup("ZCARD", 2, .one),
     .read("ZCOUNT", 4, .one),
     .read("ZDIFF", -3, .counted),
     .read("ZINTER", -3, .counted),
@@ -20,7 +20,7 @@ extension CommandTable {
     .read("ZREVRANGEBYSCORE", -4, .one),
     .read("ZREVRANK", -3, .one),
     .read("ZSCAN", -3, .one),
-    .read("ZSCORE", 3, .one),
+    .lookup("ZSCORE", 3, .one),
     .read("ZUNION", -3, .counted),
 
     .adding("ZADD", -4, by: .sortedSetAdd),

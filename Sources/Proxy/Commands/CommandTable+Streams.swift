@@ -2,7 +2,7 @@
 
 extension CommandTable {
   static let streamRows: [CommandRow] = [
-    .read("XLEN", 2, .one),
+    .lookup("XLEN", 2, .one),
     .read("XPENDING", -3, .one),
     .read("XRANGE", -4, .one),
     .read("XREVRANGE", -4, .one),

@@ -3,11 +3,11 @@
 extension CommandTable {
   static let stringRows: [CommandRow] = [
     .read("DIGEST", 2, .one),
-    .read("GET", 2, .one),
+    .lookup("GET", 2, .one),
     .read("GETRANGE", 4, .one),
     .read("LCS", -3, .two),
-    .read("MGET", -2, .all),
-    .read("STRLEN", 2, .one),
+    .lookup("MGET", -2, .all),
+    .lookup("STRLEN", 2, .one),
     // Only Redis 6 has it. Its keys are named in more than one way.
     .read("STRALGO", -2),
     .read("SUBSTR", 4, .one),

@@ -38,6 +38,8 @@ public struct CommandFacts: Sendable {
   /// Whether it creates a missing key, and keeps the expiry of an existing one.
   let isAdding: Bool
   let rule: ArgumentRule
+  /// Whether it is a read that is too cheap for ``SlowReads`` to suspect.
+  let isLookup: Bool
 }
 
 /// The commands of Redis and Valkey, with their routes and retry classes.
@@ -208,7 +210,8 @@ private struct Builder {
         route: row.route, keys: row.keys, arity: row.arity, replay: row.replay,
         isWrite: row.isWrite, isClassedByArguments: row.rule.givesClass,
         isRoutedByArguments: row.rule.givesRoute, namesItsKeys: row.namesItsKeys,
-        isContainer: !row.subcommands.isEmpty, isAdding: row.isAdding, rule: row.rule))
+        isContainer: !row.subcommands.isEmpty, isAdding: row.isAdding, rule: row.rule,
+        isLookup: row.isLookup))
     insert(row.name, parent: container?.index ?? Slot.noParent, index: index)
     for subcommand in row.subcommands { add(subcommand, in: (name, index)) }
   }

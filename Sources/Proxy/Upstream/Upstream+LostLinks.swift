@@ -137,8 +137,7 @@ extension Upstream {
       }
       if !configuration.retriesSlowReads,
         SlowReads.isSuspect(
-          command, named: reader.name(of: command.bytes), oldest: lost[0],
-          silentMilliseconds: now - link.progressMilliseconds)
+          command, reader, oldest: lost[0], silentMilliseconds: now - link.progressMilliseconds)
       {
         answerUncertain(client, command.due, ErrorReply.slowRead)
         continue

@@ -6,20 +6,15 @@ enum SlowReads {
   static let hangMilliseconds: Int64 = 2000
   /// Redis replies after a batch of commands, so the cause need not be the oldest unanswered one.
   private static let batchMicroseconds: Int64 = 20_000
-  /// Common reads whose cost does not grow with a collection.
-  private static let lookups: Set<String> = [
-    "GET", "MGET", "STRLEN", "EXISTS", "TYPE", "TTL", "PTTL", "HGET", "HMGET", "HEXISTS", "HLEN",
-    "LLEN", "SCARD", "SISMEMBER", "ZCARD", "ZSCORE", "XLEN",
-  ]
 
   /// - Parameter oldest: The first unanswered command of the same connection.
   static func isSuspect(
-    _ command: LostCommand, named name: @autoclosure () -> String?, oldest: LostCommand,
+    _ command: LostCommand, _ reader: CommandReader, oldest: LostCommand,
     silentMilliseconds: Int64
   ) -> Bool {
     command.facts.replay == .read
       && precedesHang(command, oldest: oldest, silentMilliseconds: silentMilliseconds)
-      && !lookups.contains(name() ?? "")
+      && !reader.isLookup(command.bytes)
   }
 
   static func precedesHang(_ command: LostCommand, oldest: LostCommand, silentMilliseconds: Int64)
