@@ -95,10 +95,7 @@ extension DedicatedCommands {
       return nil
     case .unresolved:
       upstream.meter.judgedWrite(isResolved: false)
-      endRestarted(client) { due in
-        guard let data = attempt.data else { return upstream.answerUncertain(client, due) }
-        data.withUnsafeBytes { upstream.complete(client, due, $0) }
-      }
+      endRestarted(client) { upstream.answerUnresolved(client, $0, after: attempt) }
       return .done
     case .keep(let reply):
       upstream.meter.judgedWrite(isResolved: true)

@@ -33,6 +33,12 @@ extension Upstream {
     hold(client, item)
   }
 
+  /// Answers a write whose outcome stays unknown: with its held data, or else with `UNCERTAIN`.
+  func answerUnresolved(_ client: Client, _ due: DueReply, after attempt: WriteAttempt?) {
+    guard let data = attempt?.data else { return answerUncertain(client, due) }
+    data.withUnsafeBytes { complete(client, due, $0) }
+  }
+
   /// Defers an old master's held reply until its stamp is looked up. Returns whether it did.
   func deferInDoubt(_ item: HeldReply) -> Bool {
     guard item.facts.purpose == .write, item.due.kind.isAppCommand,

@@ -70,28 +70,27 @@ struct ErrorHandler: UpstreamComponent {
   private func redirectsUnrepeatableWrite(
     _ link: Link, _ entry: InFlightEntry, _ reply: UnsafeRawBufferPointer
   ) -> Bool {
-    guard configuration.cluster != nil, link.isShared, entry.kind.isAppCommand,
-      clients[entry.client]?.deferred.hasUncertainAttempt(
-        at: entry.position + UInt64(entry.answered)) == true,
+    guard configuration.cluster != nil, clientOfUncertainRetry(link, entry) != nil,
       Redirect(reply) != nil, let command = reader.first(of: link)
     else { return false }
     let facts = upstream.retryFacts(command, of: entry.client, entry.position, entry.kind)
     return Replay.verdicts([facts], policy: configuration.replay) == [.uncertain]
   }
 
-  /// Answers `UNCERTAIN` to a rejected retry whose first attempt may have been executed. Returns
-  /// false for any other command.
-  private func endUncertainRetry(_ link: Link, _ entry: InFlightEntry) -> Bool {
+  /// Returns nil unless the reply is to a retry whose first attempt may have been executed.
+  private func clientOfUncertainRetry(_ link: Link, _ entry: InFlightEntry) -> Client? {
     guard link.isShared, entry.kind.isAppCommand, let client = clients[entry.client],
-      client.deferred.hasUncertainAttempt(at: entry.position + UInt64(entry.answered)),
-      let due = link.queue.takeReply()
+      client.deferred.hasUncertainAttempt(at: entry.position + UInt64(entry.answered))
+    else { return nil }
+    return client
+  }
+
+  /// Ends such a retry after Redis has rejected it. Returns false for any other command.
+  private func endUncertainRetry(_ link: Link, _ entry: InFlightEntry) -> Bool {
+    guard let client = clientOfUncertainRetry(link, entry), let due = link.queue.takeReply()
     else { return false }
     context.refund(due)
-    if let data = upstream.retries.attempt(of: due)?.data {
-      data.withUnsafeBytes { upstream.complete(client, due, $0) }
-    } else {
-      upstream.answerUncertain(client, due)
-    }
+    upstream.answerUnresolved(client, due, after: upstream.retries.attempt(of: due))
     return true
   }
 

@@ -298,22 +298,20 @@ struct Retries: UpstreamComponent {
   }
 
   private func end(_ command: DeferredCommand, _ ending: Ending) {
-    if let data = attempt(of: command.due)?.data, clients[command.due.client] != nil {
-      return endRefused(command, data)
-    }
+    let earlier = attempt(of: command.due)
     releaseBudget(command)
     guard let client = clients[command.due.client] else { return }
     client.deferred.removeOne()
     upstream.delegate?.commandAbandoned(command.due)
     switch ending {
-    case .uncertain: upstream.answerUncertain(client, command.due)
-    case .unexecuted(let text):
+    case .unexecuted(let text) where earlier?.data == nil:
       if client.origin != .statistics { upstream.meter.noMaster() }
       if command.due.kind == .keysScan {
         upstream.keysScanner.endKeys(client, error: text)
       } else {
         upstream.answerError(client, command.due, text)
       }
+    case .uncertain, .unexecuted: upstream.answerUnresolved(client, command.due, after: earlier)
     }
     context.reconsider(client)
   }
