@@ -82,10 +82,12 @@ extension Worker {
   ) {
     link.upstream.envelopes.receive(reply, link, wire) { unwrapped in
       guard !link.isDiscarding else { return deliverTooLarge(link) }
+      guard unwrapped.first == UInt8(ascii: "-") else {
+        return deliver(link, link.upstream, frame, unwrapped)
+      }
       // `frame` describes `EXEC`'s array, so an error inside it needs its own frame.
       var scanner = ReplyScanner(limits: configuration.replyLimits)
-      let error =
-        unwrapped.first == UInt8(ascii: "-") ? try? scanner.next(in: unwrapped, from: 0) : nil
+      let error = try? scanner.next(in: unwrapped, from: 0)
       deliver(link, link.upstream, error ?? frame, unwrapped)
     }
   }

@@ -107,17 +107,25 @@ struct Envelope {
 
   private mutating func endSilentWrite() { step = isAppTransaction ? .stampQueued : .multi }
 
-  /// Removes the stamp's result, which is the last line, from the reply to an app's `EXEC`. Returns
-  /// nil if the transaction was not executed.
+  /// Finds the result of a transaction's final stamp, which is the last line of `EXEC`'s reply.
+  @inline(__always) static func finalStamp(in reply: UnsafeRawBufferPointer)
+    -> (offset: Int, isStored: Bool)?
+  {
+    guard let end = reply.dropLast().lastIndex(of: UInt8(ascii: "\n")) else { return nil }
+    return (end + 1, reply[end + 1] == UInt8(ascii: ":"))
+  }
+
+  /// Removes the stamp's result from the reply to an app's `EXEC`. Returns nil if the transaction
+  /// was not executed.
   static func withoutStamp(_ reply: UnsafeRawBufferPointer) -> (reply: [UInt8], isStamped: Bool)? {
     let lineEnd = UInt8(ascii: "\n")
     guard reply.first == UInt8(ascii: "*"), let headerEnd = reply.firstIndex(of: lineEnd),
       let count = Int(String(decoding: reply[1..<headerEnd].dropLast(), as: UTF8.self)), count > 0,
-      let end = reply.dropLast().lastIndex(of: lineEnd)
+      let stamp = finalStamp(in: reply)
     else { return nil }
     var bytes: [UInt8] = []
     bytes.writeArrayHeader(count - 1)
-    bytes += UnsafeRawBufferPointer(rebasing: reply[headerEnd + 1..<end + 1])
-    return (bytes, reply[end + 1] == UInt8(ascii: ":"))
+    bytes += UnsafeRawBufferPointer(rebasing: reply[headerEnd + 1..<stamp.offset])
+    return (bytes, stamp.isStored)
   }
 }

@@ -62,9 +62,9 @@ struct ShardEnvelopes {
       return (refusal ?? Redirect(reply).map { _ in Array(reply) }).map(Outcome.refused) ?? .aborted
     case .exec:
       guard reply.starts(with: Self.header),
-        let end = reply.dropLast().lastIndex(of: UInt8(ascii: "\n")), end >= Self.header.count
+        let stamp = Envelope.finalStamp(in: reply), stamp.offset > Self.header.count
       else { return .broken }
-      return .executed(Self.header.count..<end + 1, isStamped: reply[end + 1] == UInt8(ascii: ":"))
+      return .executed(Self.header.count..<stamp.offset, isStamped: stamp.isStored)
     }
     return isStatus || isError ? nil : .broken
   }
