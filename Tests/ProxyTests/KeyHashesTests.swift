@@ -28,6 +28,6 @@ import Testing
 
   @Test func aKeyThatIsNamedTwiceIsOneKey() {
     #expect(([5, 5] as KeyHashes) == .one(5))
-    #expect(([5, 5] as KeyHashes).isOne && !([5, 6] as KeyHashes).isOne)
+    #expect(([5, 6] as KeyHashes) == .several([5, 6]))
   }
 }

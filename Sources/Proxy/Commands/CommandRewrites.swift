@@ -69,9 +69,9 @@ public struct CommandRewrites: Sendable, Equatable {
       return command
     case "SETEX" where arguments.count == 4, "PSETEX" where arguments.count == 4,
       "HMSET" where arguments.count >= 4:
-      return isMarked(key) ? write("OK", key, words(arguments)) : nil
+      return isMarked(key) ? write("OK", key, arguments.copied) : nil
     case "HSET" where arguments.count >= 4:
-      return isMarked(key) ? write("0", key, words(arguments)) : nil
+      return isMarked(key) ? write("0", key, arguments.copied) : nil
     default: return nil
     }
   }
@@ -79,7 +79,7 @@ public struct CommandRewrites: Sendable, Equatable {
   /// Returns the command that was rewritten to this script call, or nil for any other command.
   func original(of call: RequestArguments) -> [UInt8]? {
     guard call.matches(0, "EVAL"), call.count >= 8, Self.isSettling(call[1]) else { return nil }
-    let all = words(call)
+    let all = call.copied
     var command: [UInt8] = []
     if all[1] == Self.write {
       command.writeCommand([all[6], all[3]] + all[7...])
@@ -90,10 +90,6 @@ public struct CommandRewrites: Sendable, Equatable {
       command.writeCommand([all[call.count - 3]] + all[3..<3 + Int(count)])
     }
     return command
-  }
-
-  private func words(_ arguments: RequestArguments) -> [[UInt8]] {
-    (0..<arguments.count).map { Array(arguments[$0]) }
   }
 
   private func isMarked(_ key: UnsafeRawBufferPointer) -> Bool {
@@ -120,7 +116,7 @@ public struct CommandRewrites: Sendable, Equatable {
         return nil
       }
     }
-    let words = words(arguments)
+    let words = arguments.copied
     guard !hasTime, ttlPrefixes.contains(where: { key.starts(with: $0) }) else { return words }
     return words + [Array("EX".utf8), Array("\(ttlSeconds)".utf8)]
   }

@@ -26,7 +26,7 @@ extension DedicatedLinks {
       }
       return context.close(client)
     }
-    if beginAgain(client, entries, isVoidable: link.staleConnections.areIdentified) {
+    if link.staleConnections.areIdentified, requeueTransaction(of: client, lost: entries) {
       killStaleConnection(link, of: client)
       return context.reconsider(client)
     }
@@ -39,32 +39,6 @@ extension DedicatedLinks {
       answerLost(client, entries, blocking, of: link)
     }
     if client.block == .setup { context.waiting.end(client) } else { context.reconsider(client) }
-  }
-
-  /// Requeues a complete, unanswered transaction if its `EXEC` was certainly not executed, or if
-  /// all its commands are safe to repeat. This is impossible with watched keys, which may have
-  /// changed.
-  private func beginAgain(_ client: Client, _ entries: InFlightQueue, isVoidable: Bool) -> Bool {
-    guard client.pinned.isEnding, !client.pinned.isWatching, !client.pinned.isPoisoned, isVoidable,
-      client.pinned.tries < Self.triesMax
-    else { return false }
-    let lost = upstream.lostCommands(entries).filter { $0.due.kind.hasPosition }
-    guard let begin = lost.first, let end = lost.last, begin.due.kind == .transactionBegin,
-      end.due.kind == .transactionEnd,
-      begin.due.position + UInt64(lost.count) == client.order.issued,
-      lost.allSatisfy(\.due.isSeen),
-      !end.facts.wasSent || doAllRepeat(lost.dropFirst().dropLast().map(\.facts)),
-      now < context.deadline(of: client, begin.due.position)
-    else { return false }
-    client.pinned.requeued()
-    if end.facts.wasSent, lost.dropFirst().dropLast().contains(where: \.facts.isWrite) {
-      client.deferred.noteDedicatedAttempts(before: client.order.issued)
-    }
-    for command in lost { context.refund(command.due) }
-    context.requeue(client, lost.map { ($0.due, $0.bytes) })
-    guard end.facts.wasSent else { return true }
-    upstream.meter.resent(lost.count)
-    return true
   }
 
   /// The requeued commands may be what breaks their connections.

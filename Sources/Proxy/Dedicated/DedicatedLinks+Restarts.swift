@@ -2,9 +2,35 @@
 import Failover
 import RESP
 
-// Restarting a transaction on another connection, after the client has some of its replies.
+// Restarting a transaction on another connection.
 extension DedicatedLinks {
-  /// Returns false if the transaction of a lost connection cannot be restarted.
+  /// Requeues a complete, unanswered transaction if its `EXEC` was certainly not executed, or if
+  /// all its commands are safe to repeat. This is impossible with watched keys, which may have
+  /// changed.
+  func requeueTransaction(of client: Client, lost queue: InFlightQueue) -> Bool {
+    guard client.pinned.isEnding, !client.pinned.isWatching, !client.pinned.isPoisoned,
+      client.pinned.tries < Self.triesMax
+    else { return false }
+    let lost = upstream.lostCommands(queue).filter { $0.due.kind.hasPosition }
+    guard let begin = lost.first, let end = lost.last, begin.due.kind == .transactionBegin,
+      end.due.kind == .transactionEnd,
+      begin.due.position + UInt64(lost.count) == client.order.issued,
+      lost.allSatisfy(\.due.isSeen),
+      !end.facts.wasSent || doAllRepeat(lost.dropFirst().dropLast().map(\.facts)),
+      now < context.deadline(of: client, begin.due.position)
+    else { return false }
+    client.pinned.requeued()
+    if end.facts.wasSent, lost.dropFirst().dropLast().contains(where: \.facts.isWrite) {
+      client.deferred.noteDedicatedAttempts(before: client.order.issued)
+    }
+    for command in lost { context.refund(command.due) }
+    context.requeue(client, lost.map { ($0.due, $0.bytes) })
+    if end.facts.wasSent { upstream.meter.resent(lost.count) }
+    return true
+  }
+
+  /// Restarts a transaction from its ``QueuedCommands``, which also works if the client has some of
+  /// its replies. Returns false if it cannot be restarted.
   func restartTransaction(
     of client: Client, lost queue: InFlightQueue, _ stamp: Stamp?, silentMilliseconds: Int64
   ) -> Bool {

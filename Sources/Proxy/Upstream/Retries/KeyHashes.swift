@@ -14,8 +14,6 @@ enum KeyHashes: Equatable, ExpressibleByArrayLiteral {
     for hash in hashes { insert(hash) }
   }
 
-  var isOne: Bool { if case .one = self { true } else { false } }
-
   mutating func insert(_ hash: Int) {
     switch self {
     case .none: self = .one(hash)
