@@ -178,7 +178,7 @@ extension InFlightQueue {
         answer(&order, position, &output)
       }
       #expect(output.elementsEqual("01234".utf8), "\(permutation)")
-      #expect(order.isSettled && order.heldBytes == 0 && order.outstanding == 0)
+      #expect(order.isSettled && order.bufferedBytes == 0 && order.outstanding == 0)
     }
     #expect(seen.count == 120)
   }
@@ -189,9 +189,9 @@ extension InFlightQueue {
     for _ in 0..<3 { _ = order.issue() }
     answer(&order, 2, &output)
     answer(&order, 1, &output)
-    #expect(order.heldBytes == 2 && order.outstanding == 3 && output.isEmpty)
+    #expect(order.bufferedBytes == 2 && order.outstanding == 3 && output.isEmpty)
     answer(&order, 0, &output)
-    #expect(order.heldBytes == 0 && output.count == 3)
+    #expect(order.bufferedBytes == 0 && output.count == 3)
     #expect(order.issue() == 3)
     order.withdrawLast()
     #expect(order.isSettled)

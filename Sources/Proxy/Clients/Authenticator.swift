@@ -123,9 +123,9 @@ final class Authenticator: WorkerComponent {
   }
 
   /// The delay after a client's first wrong password. It doubles with each further one.
-  private static let holdMilliseconds: Int64 = 100
+  private static let penaltyMilliseconds: Int64 = 100
 
-  private static let holdMillisecondsMax: Int64 = 2_000
+  private static let penaltyMillisecondsMax: Int64 = 2_000
 
   /// Returns false if the rate limit delays the check; the command is then handled again later.
   ///
@@ -181,10 +181,10 @@ final class Authenticator: WorkerComponent {
     context.note(
       .passwordRefused(entrance: client.entrance, pid: client.peer?.pid ?? 0, total: total),
       about: "passwords at \(client.entrance)")
-    let hold = min(
-      Self.holdMillisecondsMax,
-      Self.holdMilliseconds << Int64(min(client.wrongPasswordCount - 1, 10)))
-    delayPasswordCheck(client, untilMilliseconds: now + hold, isWrong: true)
+    let penalty = min(
+      Self.penaltyMillisecondsMax,
+      Self.penaltyMilliseconds << Int64(min(client.wrongPasswordCount - 1, 10)))
+    delayPasswordCheck(client, untilMilliseconds: now + penalty, isWrong: true)
     return .doneBefore(.password)
   }
 

@@ -110,7 +110,7 @@ struct Budget {
   }
 
   mutating func inputChanged(_ client: Client) {
-    let count = client.heldInputBytes
+    let count = client.bufferedInputBytes
     inputBytes += count - client.usage.countedInputBytes
     client.usage.countedInputBytes = count
   }
@@ -139,25 +139,25 @@ struct Budget {
   // MARK: Clients that do not read
 
   /// Clients under backpressure because they do not read their replies.
-  private var heldBack: [ClientID] = []
+  private var slowReaders: [ClientID] = []
   private static let unreadBytesMin = 64 << 10
-  private static let heldBackMilliseconds: Int64 = 1_000
+  private static let backpressureMilliseconds: Int64 = 1_000
 
-  var hasHeldBack: Bool { !heldBack.isEmpty }
+  var hasBackpressure: Bool { !slowReaders.isEmpty }
 
   /// Whether to stop handling a client's commands because it does not read its replies.
   ///
   /// Most drivers write a whole pipeline before reading, so the threshold is high unless the
   /// worker's total output is large.
-  func holdsBack(_ client: Client, _ limits: ProxyConfiguration) -> Bool {
+  func needsBackpressure(_ client: Client, _ limits: ProxyConfiguration) -> Bool {
     guard !client.isWritable, !client.isStuck else { return false }
     let isCrowded = outputBytes > limits.outputBytesMax / 2
     let most = isCrowded ? 0 : limits.outputBytesPerClientMax / 4
     return client.unreadBytes > max(most, Self.unreadBytesMin)
   }
 
-  mutating func noteHeldBack(_ client: Client) {
-    if !heldBack.contains(client.id) { heldBack.append(client.id) }
+  mutating func noteBackpressure(_ client: Client) {
+    if !slowReaders.contains(client.id) { slowReaders.append(client.id) }
   }
 
   /// Returns the clients that have read nothing for a second under backpressure. They read only
@@ -165,11 +165,11 @@ struct Budget {
   mutating func stuck(
     _ clients: SlotTable<Client>, _ limits: ProxyConfiguration, at now: Int64
   ) -> [Client] {
-    guard !heldBack.isEmpty else { return [] }
-    let still = heldBack.compactMap { clients[$0] }.filter { holdsBack($0, limits) }
-    heldBack = still.map(\.id)
+    guard !slowReaders.isEmpty else { return [] }
+    let still = slowReaders.compactMap { clients[$0] }.filter { needsBackpressure($0, limits) }
+    slowReaders = still.map(\.id)
     return still.filter {
-      now - $0.unwritableMilliseconds >= Self.heldBackMilliseconds
+      now - $0.unwritableMilliseconds >= Self.backpressureMilliseconds
     }
   }
 

@@ -220,13 +220,13 @@ public final class Client {
   var inputCount: Int { input.count - inputOffset }
 
   /// The size of its input, including the scanner's argument offsets.
-  var heldInputBytes: Int { inputCount == 0 ? 0 : inputCount + scanner.argumentBytes }
+  var bufferedInputBytes: Int { inputCount == 0 ? 0 : inputCount + scanner.argumentBytes }
 
   /// Reply bytes that it has not read, as far as is known.
   var unreadBytes: Int { output.count + withheldBytes + unsentBytes }
 
   /// Reply bytes that wait for a confirmation, or for an earlier reply.
-  var withheldBytes: Int { usage.heldBytes + order.heldBytes }
+  var withheldBytes: Int { usage.heldBytes + order.bufferedBytes }
 
   /// The database and protocol version that its commands need.
   var group: LinkGroupKey { LinkGroupKey(database: database, version: version) }

@@ -87,7 +87,7 @@ final class SessionRun {
   var isKeyspaceScan: Bool { operation?.isKeyspaceScan ?? false }
 
   /// Whether its next call is unsent, so that the client's later commands must wait.
-  var isHeldBack: Bool {
+  var hasUnsentCall: Bool {
     switch wait {
     case .reply, .confirmation: false
     case .master, .time, .host: true

@@ -7,8 +7,8 @@ extension Upstream {
   func receiveBarrierReply(_ due: DueReply, _ reply: UnsafeRawBufferPointer) {
     guard held.barrier.link != nil, due.position == held.barrier.round else { return }
     if due.kind == .barrierMark { return held.marked(reply) }
-    let (wasGateClosed, wasStalled) = (held.gate.isClosed, held.conditions.isStalled)
-    defer { if wasStalled { resumeRequests() } }
+    let (wasGateClosed, wasUnresponsive) = (held.gate.isClosed, held.conditions.isUnresponsive)
+    defer { if wasUnresponsive { resumeRequests() } }
     guard held.answered(reply, view, at: now) else { return askVoters() }
     if held.isReportDue { requestReplicaView() }
     releaseHeld()

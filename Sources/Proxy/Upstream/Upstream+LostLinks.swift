@@ -7,7 +7,7 @@ import Sessions
 // `UNCERTAIN`.
 extension Upstream {
   /// A master that leaves a write unanswered for this long may be shutting down or paused.
-  private static let stallMilliseconds: Int64 = 500
+  private static let unresponsiveMilliseconds: Int64 = 500
 
   func checkTimeouts(_ link: Link) {
     retries.expire(link)
@@ -21,8 +21,8 @@ extension Upstream {
         if silence > configuration.checkIdleMilliseconds { sendPing(link) }
       } else if silence > configuration.commandTimeoutMilliseconds, !mayBeSilent(link) {
         closeLink(link, event: .timedOut)
-      } else if silence > Self.stallMilliseconds, shouldPauseWrites(link) {
-        held.writesStalled()
+      } else if silence > Self.unresponsiveMilliseconds, shouldPauseWrites(link) {
+        held.noteUnresponsiveMaster()
       }
       retries.retrySuspects(link)
       retries.resendDue(link)

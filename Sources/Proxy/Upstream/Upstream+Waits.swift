@@ -89,7 +89,7 @@ extension Upstream {
     switch sendVerdict(.comparison, of: client) {
     case .wait(.replicas): probeReplicas()
     case .wait(.memory): awaitsMemory = true
-    case .wait(.fence), .wait(.confirmation), .wait(.stall), .send: break
+    case .wait(.fence), .wait(.confirmation), .wait(.unresponsiveMaster), .send: break
     }
   }
 
@@ -117,7 +117,7 @@ extension Upstream {
     let reason =
       switch cause {
       case .fence, .confirmation: view.fence?.reason ?? waitReason
-      case .stall: "the master does not answer writes"
+      case .unresponsiveMaster: "the master does not answer writes"
       case .memory: "too many replies wait for a replica (limits.outputBytesTotal)"
       case .replicas: ErrorReply.replicaShortage(held.gate.coverage, minReplicas: held.minReplicas)
       }

@@ -55,7 +55,7 @@ extension Worker {
     of inner: Client, _ link: Link, _ upstream: Upstream
   ) -> Int? {
     // The lane's output and held replies must be matched in order with these replies.
-    guard let cluster, let lane = inner.lane, inner.output.isEmpty, !inner.order.isHolding,
+    guard let cluster, let lane = inner.lane, inner.output.isEmpty, !inner.order.hasEarlyReplies,
       let owner = clients[lane.owner], let state = owner.cluster
     else { return nil }
     var (frame, end, left) = (first, start, count)

@@ -18,9 +18,9 @@ extension Worker {
 
   /// Stops reading from a waiting client once it has buffered some input, for backpressure.
   private func pauseReading(_ client: Client) {
-    let isHeldBack = context.budget.holdsBack(client, configuration)
-    let mustWait = (client.block != nil || isHeldBack) && client.inputCount > 16 << 10
-    if isHeldBack { context.budget.noteHeldBack(client) }
+    let isSlowReader = context.budget.needsBackpressure(client, configuration)
+    let mustWait = (client.block != nil || isSlowReader) && client.inputCount > 16 << 10
+    if isSlowReader { context.budget.noteBackpressure(client) }
     guard mustWait != client.isReadPaused else { return }
     client.isReadPaused = mustWait
     context.outbox.append(.setReading(client.id, !mustWait))
@@ -29,8 +29,8 @@ extension Worker {
   /// Processes a client's buffered input.
   func resume(_ client: Client) {
     guard client.block == nil, client.inputCount > 0 else { return }
-    guard !context.budget.holdsBack(client, configuration) else {
-      return context.budget.noteHeldBack(client)
+    guard !context.budget.needsBackpressure(client, configuration) else {
+      return context.budget.noteBackpressure(client)
     }
     // The input is moved out, so that nothing changes it while it is read.
     var input: [UInt8] = []
@@ -74,7 +74,7 @@ extension Worker {
     let turnEnd = context.budget.answeredBytes + Self.turnBytesMax
     var offset = 0
     reading: while client.block == nil
-      && (client.isWritable || !context.budget.holdsBack(client, configuration))
+      && (client.isWritable || !context.budget.needsBackpressure(client, configuration))
     {
       do throws(ProtocolError) {
         guard let request = try client.scanner.next(in: bytes, from: offset) else { break reading }
@@ -387,7 +387,7 @@ extension Worker {
   /// Closes the client with the most buffered input, because the total is over its limit.
   private func refuseLargestInput() {
     let largest = clients.all.lazy.filter { !$0.isClosed && $0.block != .closing }.max {
-      $0.heldInputBytes < $1.heldInputBytes
+      $0.bufferedInputBytes < $1.bufferedInputBytes
     }
     guard let largest else { return }
     largest.upstream.meter.overloaded()

@@ -18,7 +18,7 @@ extension Worker {
   public var isRestless: Bool {
     !context.waiting.isEmpty || !sessions.backlog.waiters.isEmpty || !locks.exits.isEmpty
       || !authenticator.passwordQueue.isEmpty || context.budget.hasUnfinished
-      || context.budget.hasHeldBack || context.drain.isActive
+      || context.budget.hasBackpressure || context.drain.isActive
       || cluster?.delayedClients.isEmpty == false || cluster?.handovers.pendingView != nil
       || router.upstreams.contains(where: \.needsFrequentTicks)
   }
@@ -65,7 +65,7 @@ extension Worker {
     }
     let heldCount = router.upstreams.reduce(0) { $0 + $1.held.items.count }
     if heldCount > 0 { found.append("\(heldCount) replies held") }
-    let input = clients.all.reduce(0) { $0 + $1.heldInputBytes }
+    let input = clients.all.reduce(0) { $0 + $1.bufferedInputBytes }
     if context.budget.inputBytes != input {
       found.append("\(context.budget.inputBytes) bytes of input, \(input) are there")
     }

@@ -13,7 +13,7 @@ import Testing
       return WriteConditions(
         generation: has(6) ? 1 : 0, master: master,
         fence: has(0) ? .raised(covered: Instant(0)) : .none,
-        isViewStale: has(1), lacksReplicas: has(2), isStalled: has(7), isMemoryFull: has(3),
+        isViewStale: has(1), lacksReplicas: has(2), isUnresponsive: has(7), isMemoryFull: has(3),
         mayBeCutOff: has(4),
         writeLease: has(5) ? .unconfirmed : .unlimited)
     }
@@ -26,8 +26,8 @@ import Testing
       case .background, .continuation: [.fence]
       case .touch: [.fence, .memory]
       case .comparison: [.replicas, .memory]
-      case .write, .blockingPop: [.fence, .replicas, .memory, .stall]
-      case .lock: [.confirmation, .fence, .replicas, .memory, .stall]
+      case .write, .blockingPop: [.fence, .replicas, .memory, .unresponsiveMaster]
+      case .lock: [.confirmation, .fence, .replicas, .memory, .unresponsiveMaster]
       }
     for policy in [.async, .replicated(.all, timeoutMilliseconds: 100), Self.inSync] {
       for conditions in Self.all {
@@ -36,7 +36,7 @@ import Testing
           switch $0 {
           case .confirmation: conditions.master != .confirmed
           case .fence: conditions.isFenced
-          case .stall: conditions.isStalled && policy != .async
+          case .unresponsiveMaster: conditions.isUnresponsive && policy != .async
           case .replicas: isGated
           case .memory: conditions.isMemoryFull && policy != .async && !isGated
           }

@@ -48,7 +48,7 @@ struct HeldReplies {
     conditions.follow(view)
     gate.follow(view, after: previous, minReplicas: minReplicas, at: now)
     if view.generation != previous.generation {
-      (lag, conditions.isStalled) = (ReplicaLag(), false)
+      (lag, conditions.isUnresponsive) = (ReplicaLag(), false)
       writeLease = hostLoss.map { WriteLease($0, isSuccessor: previous.address != nil) }
     }
     writeLease?.follow(view, at: Instant(now))
@@ -66,7 +66,7 @@ struct HeldReplies {
   mutating func markViewStale() { conditions.isViewStale = true }
 
   /// Pauses replicated writes until the master answers a round.
-  mutating func writesStalled() { conditions.isStalled = replicatedClients > 0 }
+  mutating func noteUnresponsiveMaster() { conditions.isUnresponsive = replicatedClients > 0 }
 
   mutating func append(_ reply: HeldReply) { items.append(reply) }
 
@@ -140,7 +140,7 @@ struct HeldReplies {
   /// - Parameter upcoming: A write that is sent ahead of the round, on the same connection.
   func wantedReplicas(_ view: MasterView, upcoming: ReplyFacts? = nil, at now: Int64) -> Int? {
     guard barrier.mayAsk(at: now) else { return nil }
-    if conditions.isStalled, items.isEmpty, !view.isProvisional { return 1 }
+    if conditions.isUnresponsive, items.isEmpty, !view.isProvisional { return 1 }
     let isAwaited = writeLeaseAwaitedSince(at: Instant(now)) != nil
     let ofWriteLease = writeLease?.wantedReplicas(isAwaited: isAwaited, view, at: Instant(now))
     guard !items.isEmpty || upcoming != nil || isProbeDue(at: now) || ofWriteLease != nil,
@@ -159,7 +159,7 @@ struct HeldReplies {
         ofWrites = max(ofWrites ?? 0, count)
       }
     }
-    // A logout that waits for a stalled replica must not delay writes that need fewer replicas.
+    // A logout that waits for a lagging replica must not delay writes that need fewer replicas.
     if let count = ofWrites ?? ofWriteLease ?? ofConfirmations { return count }
     guard isProbeDue(at: now) else { return nil }
     return gate.coverage == nil ? max(minReplicas, 1) : barrier.lastCount + 1
@@ -186,7 +186,7 @@ struct HeldReplies {
     _ reply: UnsafeRawBufferPointer, _ view: MasterView, at now: Int64
   ) -> Bool {
     let answer = barrier.answered(reply, at: now)
-    conditions.isStalled = false
+    conditions.isUnresponsive = false
     if let progress = answer?.progress { lag.observe(offset: progress.offset, at: now) }
     let askedAt = Instant(barrier.asked.milliseconds)
     writeLease?.roundEnded(answer, askedAt: askedAt, view, at: Instant(now))

@@ -11,7 +11,7 @@ enum SendVerdict: Equatable {
     /// The replies that wait for replicas have used up their memory.
     case memory
     /// The master has stopped answering writes.
-    case stall
+    case unresponsiveMaster
     /// A majority of the sentinels has yet to confirm the master.
     case confirmation
   }
@@ -34,7 +34,8 @@ extension WriteConditions {
     case .lock where master != .confirmed: return .wait(.confirmation)
     case .write, .blockingPop, .lock:
       if isFenced { return .wait(.fence) }
-      return isStalled && policy.isReplicated && ofReplicas == .send ? .wait(.stall) : ofReplicas
+      return isUnresponsive && policy.isReplicated && ofReplicas == .send
+        ? .wait(.unresponsiveMaster) : ofReplicas
     }
   }
 }

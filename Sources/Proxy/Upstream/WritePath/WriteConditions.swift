@@ -38,7 +38,7 @@ struct WriteConditions {
   /// Whether the ``ReplicaGate`` is closed.
   var lacksReplicas = false
   /// Whether the master has stopped answering writes. Further ones would only become uncertain.
-  var isStalled = false
+  var isUnresponsive = false
   /// See ``HeldMemory``.
   var isMemoryFull = false
   /// Whether the master may be on the minority side of a partition.
