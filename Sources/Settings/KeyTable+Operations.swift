@@ -150,7 +150,7 @@ extension KeyTable {
     Field(
       "legacyLabels", \.hasLegacyLabels, .flag,
       "Export `holdfast_links` and `holdfast_locks_total` with the label values of release "
-        + "1d1f191.",
+        + "0.1.0.",
       details: "See upgrading.md in the manual."),
   ]
 
