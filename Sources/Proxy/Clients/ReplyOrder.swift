@@ -61,7 +61,7 @@ struct ReplyOrder {
     answered += 1
   }
 
-  /// Buffers a message until the replies before it are delivered. Returns false if they already are.
+  /// Buffers a message until the earlier replies are delivered. Returns false if they already are.
   ///
   /// - Parameter position: The last reply that is held elsewhere, if any.
   mutating func append(message: UnsafeRawBufferPointer, behind position: UInt64?) -> Bool {

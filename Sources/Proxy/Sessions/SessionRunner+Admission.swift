@@ -151,8 +151,7 @@ extension SessionRunner {
   private func isApart(_ scope: SessionScope?, from runs: SessionRuns) -> Bool {
     if runs.isEmpty { return true }
     guard let scope else { return false }
-    return runs.all.allSatisfy { run in !run.hasUnsentCall && run.scope.map(scope.isApart) ?? false
-    }
+    return runs.all.allSatisfy { !$0.hasUnsentCall && $0.scope.map(scope.isApart) ?? false }
   }
 
   /// Returns false if a plain command must wait, so that it cannot overtake session commands.
