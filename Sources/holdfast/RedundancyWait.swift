@@ -27,4 +27,11 @@ struct RedundancyWait {
     guard let redundantSince else { return now >= limitMilliseconds ? .timedOut : .waiting }
     return now - redundantSince >= Self.steadyMilliseconds ? .redundant : .waiting
   }
+
+  /// Why the wait continues.
+  static func reason(_ status: Fields) -> String {
+    if let risk = StatusScreen.risk(status) { return risk }
+    return StatusScreen.isHealthy(status)
+      ? "confirming that the servers stay up" : StatusScreen().state(status).0
+  }
 }

@@ -25,4 +25,15 @@ struct RedundancyWaitTests {
     let verdicts = answers.map { wait.observe($0, at: 0) }
     #expect(verdicts == [.timedOut, .unsupported, .unsupported])
   }
+
+  @Test func progressNamesWhatDelaysTheWait() {
+    func reason(_ state: String, _ changes: [(String, RESPValue)] = []) -> String {
+      let report = RESPValue.fields([("state", .text(state)), ("reason", .text("the verdict"))])
+      return RedundancyWait.reason(ScreenTests.status([("redundancy", report)] + changes))
+    }
+    #expect(reason("at-risk") == "the verdict")
+    #expect(reason("protected") == "confirming that the servers stay up")
+    #expect(reason("protected", [("risk", .text("no replica"))]) == "no replica")
+    #expect(reason("lossy", [("fence", .text("x"))]).contains("writes are paused"))
+  }
 }

@@ -61,7 +61,7 @@ struct Status: ParsableCommand {
       guard verdict == .waiting else { return (try reply.get(), verdict) }
       switch reply {
       case .success(let value):
-        progress?.step = "Waiting: \(Fields(Fields(value)["redundancy"]).text("reason"))"
+        progress?.step = "Waiting: \(RedundancyWait.reason(Fields(value)))"
       case .failure(let error): progress?.step = "Waiting: \(clean("\(error)"))"
       }
       progress?.refresh()

@@ -39,7 +39,7 @@ struct StatusScreen {
   }
 
   /// Why the next fault could stop a service that works now.
-  private static func risk(_ status: Fields) -> String? {
+  static func risk(_ status: Fields) -> String? {
     guard isServing(status) else { return nil }
     guard status.isNull("risk") else { return status.text("risk") }
     let redundancy = Fields(status["redundancy"])
