@@ -6,9 +6,11 @@ package enum Doctor {
   package static func examine(_ facts: DeploymentFacts) -> [Finding] {
     let voterChecks = sentinelChecks + sentinelViewChecks + sentinelSettingChecks
     let failoverChecks = facts.cluster == nil ? voterChecks + replicationChecks : clusterChecks
-    let checks =
-      hostChecks + failoverChecks + durabilityChecks + memoryChecks + limitChecks + accessChecks
-      + featureChecks + restartChecks
+    let groups: [[Check]] = [
+      redundancyChecks, hostChecks, failoverChecks, durabilityChecks, memoryChecks, limitChecks,
+      accessChecks, featureChecks, restartChecks,
+    ]
+    let checks: [Check] = groups.flatMap { $0 }
     return together(checks.flatMap { $0(facts) }).enumerated()
       .sorted { left, right in
         left.element.severity == right.element.severity

@@ -1,17 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-
-/// Which replicas must confirm a write, with `durability.mode: replicated`.
-package enum RequiredReplicas: Sendable, Equatable {
-  case all
-  case inSync(minReplicas: Int)
-}
+import Failover
 
 // Whether replicated durability keeps accepting writes after the loss of one node.
 extension Doctor {
   static let durabilityChecks: [Check] = [allReplicas, spareReplica, unequalPriorities]
 
   private static let allReplicas: Check = { facts in
-    guard facts.requiredReplicas == .all, facts.masterName != nil || facts.cluster != nil else {
+    guard facts.writeRule == .all, facts.masterName != nil || facts.cluster != nil else {
       return []
     }
     return [
@@ -23,7 +18,7 @@ extension Doctor {
   }
 
   private static let spareReplica: Check = { facts in
-    guard case .inSync(let minReplicas) = facts.requiredReplicas, minReplicas > 0 else { return [] }
+    guard case .inSync(let minReplicas) = facts.writeRule, minReplicas > 0 else { return [] }
     var counts = facts.cluster?.shards.map { ($0.master, $0.replicas.count) } ?? []
     if facts.cluster == nil, facts.areReplicasKnown, let master = facts.master {
       counts = [(master.address, facts.nodes.count { $0.priority != 0 } - 1)]
@@ -44,7 +39,7 @@ extension Doctor {
   }
 
   private static let unequalPriorities: Check = { facts in
-    guard case .inSync = facts.requiredReplicas, facts.hasUnequalPriorities else { return [] }
+    guard case .inSync = facts.writeRule, facts.hasUnequalPriorities else { return [] }
     return [
       Finding(
         .warning, "durability-priorities", deployment, "the nodes differ in replica-priority",

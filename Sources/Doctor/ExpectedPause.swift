@@ -54,6 +54,12 @@ package struct ExpectedPause: Equatable {
     return "indefinite length, because \(reason). \(advice) After that, expect \(estimates)"
   }
 
+  /// The line below doctor's findings, which already explain any risk.
+  package var footer: String {
+    let condition = redundancy.isAtRisk ? " once the risk above is resolved" : ""
+    return "expected pause\(condition): \(estimates)"
+  }
+
   private var estimates: String {
     func time(_ milliseconds: Int64?) -> String {
       guard let milliseconds else { return "the servers' timeout" }

@@ -3,17 +3,20 @@ import Failover
 
 extension DeploymentFacts {
   /// The daemon's verdict, or for `holdfast init`, the one that a new daemon would reach.
-  var redundancy: Redundancy {
-    reportedRedundancy
-      ?? Redundancy(layout, isDurabilityReplicated ? .inSync(minReplicas: 1) : .count(0))
-  }
+  var redundancy: Redundancy { reportedRedundancy ?? Redundancy(layout, writeRule) }
 
   private var layout: ServerLayout {
     guard let cluster else {
       let quorum = reachableSentinels.compactMap { $0.number("quorum") }.max() ?? 0
-      let voters = ServerLayout.Voters(
-        ready: reachableSentinels.map(\.nodeAddress), knownCount: sentinels.count,
-        quorum: Int(quorum))
+      let ready = reachableSentinels.map(\.nodeAddress)
+      let isolated = isolatedSentinels.map(\.nodeAddress)
+      var voters = ServerLayout.Voters(
+        ready: ready, knownCount: sentinels.count, quorum: Int(quorum))
+      // NOQUORUM names no peers, so assume that the sentinel is cut off in both directions.
+      for sentinel in ready {
+        let peers = isolated.contains(sentinel) ? ready : isolated
+        voters.unreachablePeers[sentinel] = peers.filter { $0 != sentinel }
+      }
       let shards = master.map { master in [shard(master) { $0.address != master.address }] }
       return ServerLayout(isCluster: false, voters: voters, shards: shards ?? [])
     }
@@ -31,7 +34,8 @@ extension DeploymentFacts {
       let inCluster = node.settings["cluster-replica-no-failover"] == "yes" ? 0 : 1
       return ServerLayout.Replica(
         address: node.nodeAddress, priority: cluster == nil ? Int(node.priority ?? 100) : inCluster,
-        isInSync: node.failure == nil && node.info["master_link_status"] == "up")
+        isInSync: node.failure == nil && node.info["master_link_status"] == "up",
+        isConnected: node.info["master_sync_in_progress"] == "1")
     }
     return ServerLayout.Shard(
       master: master.nodeAddress, replicas: replicas,

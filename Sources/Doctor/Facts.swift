@@ -224,8 +224,8 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var isDurabilityReplicated = false
   /// `durability.exactlyOnce`.
   package var isExactlyOnce = false
-  /// Nil for asynchronous durability and for a fixed number of replicas.
-  package var requiredReplicas: RequiredReplicas?
+  /// Which replicas must confirm a write.
+  package var writeRule = Redundancy.WriteRule.count(0)
   /// Whether connections to Redis, and to sentinels, are encrypted.
   package var isRedisEncrypted = false
   /// Whether connections to Redis authenticate.
@@ -248,6 +248,13 @@ package struct DeploymentFacts: Sendable, Equatable {
 
   var reachableSentinels: [Server] { sentinels.filter { $0.failure == nil } }
   var isSentinelMajorityReachable: Bool { reachableSentinels.count * 2 > sentinels.count }
+  /// The sentinels that reach too few of their peers. A quorum above their number is another fault.
+  var isolatedSentinels: [Server] {
+    reachableSentinels.filter {
+      $0.quorumRefusal?.hasPrefix("NOQUORUM ") ?? false
+        && $0.number("quorum") ?? 0 <= Int64(sentinels.count)
+    }
+  }
   var reachableNodes: [Server] { nodes.filter { $0.failure == nil } }
   var master: Server? { reachableNodes.first { $0.role == "master" } }
   var replicas: [Server] { reachableNodes.filter { $0.role == "slave" } }

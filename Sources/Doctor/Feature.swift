@@ -13,6 +13,9 @@ package enum DeploymentKind: Sendable {
 package enum Feature: Sendable, CaseIterable {
   case fastFailover, repointing, hostLoss, durability, exactlyOnce
 
+  /// In-sync durability needs a replica to promote, and another to confirm writes afterward.
+  package static let durabilityReplicasMin = 2
+
   /// The features that the recommended setup has for this kind of deployment.
   package static func recommended(for kind: DeploymentKind) -> [Feature] {
     switch kind {
@@ -58,6 +61,11 @@ package enum Feature: Sendable, CaseIterable {
     }
   }
 
+  /// Whether it is one of these features, or depends on one.
+  package func isOff(without omitted: Set<Feature>) -> Bool {
+    omitted.contains { $0 == self || $0 == prerequisite }
+  }
+
   /// The commands that it sends.
   package func permissions(in kind: DeploymentKind) -> [Permission] {
     let maintenance = Permission(
@@ -83,8 +91,9 @@ package enum Feature: Sendable, CaseIterable {
   }
 
   private static func stamping(in kind: DeploymentKind) -> [Permission] {
-    let name = "holdfast:stamps"
-    let (key, pattern) = kind == .cluster ? ("\(name):{0}", "~\(name):*") : (name, "~\(name)")
+    let name: String = StampKey.name
+    let (key, pattern) =
+      kind == .cluster ? (StampKey.name(tag: "0"), "~\(name):*") : (name, "~\(name)")
     let keyed = [
       ("ZADD", ["invalid", "m"]), ("ZMSCORE", ["m"]), ("ZREMRANGEBYSCORE", ["invalid", "0"]),
       ("PEXPIRE", ["invalid"]),
@@ -160,7 +169,7 @@ extension DeploymentFacts {
   /// Why in-sync durability would stop writes after the loss of one node; nil if it would not.
   package var inSyncObstacle: String? {
     let count = promotableReplicaCountMin
-    if count < 2 {
+    if count < Feature.durabilityReplicasMin {
       return "it needs two connected replicas that can be promoted, and "
         + "\(cluster == nil ? "the master" : "a shard") has \(count)"
     }

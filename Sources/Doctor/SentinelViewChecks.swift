@@ -76,11 +76,7 @@ extension Doctor {
   private static let sentinelPeers: Check = { facts in
     // Without a majority that answers, that is the reason.
     guard facts.isSentinelMajorityReachable else { return [] }
-    // A quorum above the number of sentinels has a separate finding.
-    let alone = facts.reachableSentinels.filter {
-      $0.quorumRefusal?.hasPrefix("NOQUORUM ") ?? false
-        && $0.number("quorum") ?? 0 <= Int64(facts.sentinels.count)
-    }
+    let alone = facts.isolatedSentinels
     let isMajority = alone.count * 2 > facts.sentinels.count
     return alone.map { sentinel in
       // Of `NOQUORUM 1 usable Sentinels. Not enough ...` only the first sentence says something

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Sessions
 
 /// A member of a sorted set with its score, or a field of a hash with its value.
@@ -34,7 +35,7 @@ struct KeyConversion {
   }
 
   /// Exactly-once mode has this key in every database. Only a running daemon needs its stamps.
-  private static let stampsKey = Array("holdfast:stamps".utf8)
+  private static let stampsKey = Array(StampKey.name.utf8)
 
   let names: ClusterKeyNames
   /// The source's clock, as the attachment time of keys that have none.

@@ -41,11 +41,6 @@ extension Snapshot {
 }
 
 extension Settings.Durability {
-  fileprivate var writeRule: Redundancy.WriteRule {
-    guard mode == .replicated else { return .count(0) }
-    return replicas.map { .count($0) } ?? (isInSync ? .inSync(minReplicas: minReplicas) : .all)
-  }
-
   /// Omits the settings that have no effect in this mode.
   var summary: String {
     guard mode == .replicated else { return mode.rawValue }

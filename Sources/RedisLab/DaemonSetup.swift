@@ -9,14 +9,13 @@ package struct DaemonSetup: Sendable {
   /// No feature: writes are asynchronous, and only the servers start a failover.
   package static let builtInDefaults = Self(declined: Set(Feature.allCases))
   package static let withoutDurability = Self(declined: [.durability])
-  /// Host loss detection requires fast failover, so it is off too.
-  package static let withoutFastFailover = Self(declined: [.fastFailover, .hostLoss])
+  package static let withoutFastFailover = Self(declined: [.fastFailover])
 
-  /// The settings as `key=value`. As in `holdfast init`, durability needs two replicas.
+  /// The settings as `key=value`.
   package func settings(for kind: DeploymentKind, replicas: Int) -> [String] {
-    let omitted = declined.union(replicas < 2 ? [.durability] : [])
+    let omitted = declined.union(replicas < Feature.durabilityReplicasMin ? [.durability] : [])
     return Feature.recommended(for: kind)
-      .filter { !omitted.contains($0) && $0.prerequisite.map(omitted.contains) != true }
+      .filter { !$0.isOff(without: omitted) }
       .flatMap(\.settings).map { "\($0.key)=\($0.value)" }
   }
 

@@ -185,6 +185,11 @@ extension Settings {
 
     /// Whether writes wait for the in-sync set, unless their connection chooses otherwise.
     package var isInSync: Bool { mode == .replicated && replicas == nil && usesInSyncSet }
+    /// Which replicas must confirm a write.
+    package var writeRule: Redundancy.WriteRule {
+      guard mode == .replicated else { return .count(0) }
+      return replicas.map { .count($0) } ?? (isInSync ? .inSync(minReplicas: minReplicas) : .all)
+    }
     /// Whether every acknowledged write is on the replica that a failover would promote.
     package var survivesFailover: Bool {
       mode == .replicated && replicas == nil && (!usesInSyncSet || minReplicas > 0)

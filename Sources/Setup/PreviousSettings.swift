@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import Failover
 import Settings
 
 /// The settings of the file that `holdfast init` replaces. Each is either kept or named in a
@@ -36,11 +37,22 @@ struct PreviousSettings: Sendable {
     entries.first { $0.key == feature.key }.map { !$0.isDefault }
   }
 
+  /// The file's value of a setting, which takes precedence over a feature's.
+  func value(of key: String) -> String? { entries.first { $0.key == key }?.value }
+
+  /// The new file's rule if `init` turns durability on.
+  var replicatedWriteRule: Redundancy.WriteRule {
+    var durability = settings.durability
+    durability.mode = .replicated
+    if value(of: "durability.replicas") == nil { durability.usesInSyncSet = true }
+    return durability.writeRule
+  }
+
   /// The settings that neither the arguments nor a change of topology override.
   func kept(for target: Target, _ request: SetupRequest) -> [Draft.Entry] {
     let hadFailover = !settings.sentinel.addresses.isEmpty || settings.cluster.isEnabled
     let removed = Feature.allCases.filter { feature in
-      request.declined.contains { $0 == feature || $0 == feature.prerequisite }
+      feature.isOff(without: request.declined)
         || hadFailover && !Feature.recommended(for: target.kind).contains(feature)
     }
     var keys = Self.connectionKeys + removed.flatMap(\.settings).map(\.key)

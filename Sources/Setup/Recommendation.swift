@@ -31,13 +31,16 @@ package struct Recommendation {
         let reason = request.reasonAgainst(feature) ?? feature.option
         return Choice(feature: feature, isOn: false, text: "\(feature.title): \(reason).")
       }
+      let kept = feature == .durability ? Self.keptDurability(request.previous) : nil
       guard let obstacle = Self.obstacle(to: feature, surveyed) else {
-        let text = "\(feature.title) \(feature.tradeOff) (\(feature.option))"
+        let usual = "\(feature.title) \(feature.tradeOff(in: surveyed.kind, request.previous))"
+        let text = "\(kept ?? usual) (\(feature.option))"
         return Choice(feature: feature, isOn: true, text: text)
       }
       // A replica that is down for a moment must not cost a running deployment its durability.
       if request.previous.isOn(feature) == true {
-        let text = "\(feature.title) stays on, although \(obstacle). (\(feature.option))"
+        let usual = "\(feature.title) stays on, although \(obstacle)."
+        let text = "\(kept ?? usual) (\(feature.option))"
         return Choice(feature: feature, isOn: true, text: text)
       }
       return Choice(feature: feature, isOn: false, text: "\(feature.title): \(obstacle).")
@@ -52,6 +55,7 @@ package struct Recommendation {
       features.contains(.hostLoss)
       ? max(previous.hostLossMilliseconds, HostLossTiming.recommendedMilliseconds) : 0
     facts.isDurabilityReplicated = features.contains(.durability)
+    if facts.isDurabilityReplicated { facts.writeRule = request.previous.replicatedWriteRule }
     facts.isExactlyOnce = features.contains(.exactlyOnce)
 
     let timeoutWarning = Self.timeoutWarning(facts)
@@ -62,6 +66,20 @@ package struct Recommendation {
     serverCommands = preparation.commands
     pause = ExpectedPause(preparation.result).map {
       "\(serverCommands.isEmpty ? "Expect" : "After step 1 below, expect") a pause of \($0.text)."
+    }
+  }
+
+  /// Describes durability if a setting of the previous file breaks the usual promise.
+  private static func keptDurability(_ previous: PreviousSettings) -> String? {
+    func text(_ setting: String, _ effect: String) -> String {
+      "Replicated durability keeps the file's durability.\(setting), so \(effect). For the "
+        + "recommended setup, remove that setting and repeat this command."
+    }
+    let loss = "a failover can lose acknowledged writes"
+    switch previous.replicatedWriteRule {
+    case .all: return text("replicas: all", "writes fail while any replica is down")
+    case .count(let count): return text("replicas: \(count)", loss)
+    case .inSync(let count): return count == 0 ? text("minReplicas: 0", loss) : nil
     }
   }
 
@@ -169,8 +187,15 @@ extension Feature {
     }
   }
 
-  fileprivate var tradeOff: String {
-    switch self {
+  fileprivate func tradeOff(in kind: DeploymentKind, _ previous: PreviousSettings) -> String {
+    let stamps: String =
+      kind == .cluster ? StampKey.name(tag: "TAG") + " on each shard" : StampKey.name
+    let slowReads: String =
+      previous.value(of: "failover.slowReads") == "retry"
+      ? ""
+      : " With failover.slowReads: fail, a read or script that may have hung the master gets "
+        + "UNCERTAIN instead of a retry."
+    return switch self {
     case .fastFailover:
       "replaces a crashed master immediately. Cost: restarting the master causes a failover too."
     case .repointing:
@@ -178,13 +203,13 @@ extension Feature {
     case .hostLoss:
       "replaces a master whose host is silent for "
         + "\(HostLossTiming.recommendedMilliseconds) ms. Cost: a network outage or VM pause of "
-        + "that length causes a failover, and every app host needs this setting."
+        + "that length causes a failover, and every app host needs this setting.\(slowReads)"
     case .durability:
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."
     case .exactlyOnce:
       "retries the counters, pushes, scripts and transactions that a failover interrupts. Cost: "
-        + "more CPU for those writes, and the key holdfast:stamps."
+        + "more CPU for those writes, and the key \(stamps)."
     }
   }
 }

@@ -85,14 +85,16 @@ struct Survey: Sendable {
     var server = await ask(
       address, sentinels, settings: [["SENTINEL", "MASTER", target.master ?? ""]],
       permissions.filter(\.isForSentinels))
-    // One connection for both, because an address may lead to several sentinels.
+    let quorumCheck = ["SENTINEL", "CKQUORUM", target.master ?? ""]
+    // One connection for all, because an address may lead to several sentinels.
     if server.failure == nil,
       let replies = try? await sentinels.ask(
-        [["INFO", "server"], ["SENTINEL", "MYID"]], at: address
+        [["INFO", "server"], quorumCheck, ["SENTINEL", "MYID"]], at: address
       ).replies
     {
       server.info["run_id"] = replies.first?.infoField("run_id")
       server.readSentinelID(replies.last)
+      if case .error(let text)? = replies.dropFirst().first { server.quorumRefusal = text }
     }
     return server
   }

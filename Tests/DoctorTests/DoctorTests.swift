@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Foundation
 import TestSupport
 import Testing
@@ -153,13 +154,13 @@ struct DoctorTests {
       "priority-zero", .critical,
       { facts in for index in 1..<3 { facts.nodes[index].settings["replica-priority"] = "0" } }
     ),
-    ("durability-all", .warning, { $0.requiredReplicas = .all }),
-    ("durability-too-few", .critical, { $0.requiredReplicas = .inSync(minReplicas: 3) }),
-    ("durability-no-spare", .warning, { $0.requiredReplicas = .inSync(minReplicas: 2) }),
+    ("durability-all", .warning, { $0.writeRule = .all }),
+    ("durability-too-few", .critical, { $0.writeRule = .inSync(minReplicas: 3) }),
+    ("durability-no-spare", .warning, { $0.writeRule = .inSync(minReplicas: 2) }),
     (
       "durability-priorities", .warning,
       {
-        $0.requiredReplicas = .inSync(minReplicas: 1)
+        $0.writeRule = .inSync(minReplicas: 1)
         $0.nodes[1].settings["replica-priority"] = "10"
         $0.nodes[2].settings["replica-priority"] = "100"
       }

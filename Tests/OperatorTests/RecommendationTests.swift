@@ -10,7 +10,8 @@ import Testing
 /// Which features `holdfast init` turns on, and which commands it prints.
 struct RecommendationTests {
   private func recommend(
-    declining declined: Set<Feature> = [], _ change: (inout DeploymentFacts) -> Void = { _ in }
+    declining declined: Set<Feature> = [], previous: PreviousSettings = PreviousSettings(),
+    _ change: (inout DeploymentFacts) -> Void = { _ in }
   ) -> Recommendation {
     var facts = DeploymentFacts()
     facts.masterName = "m"
@@ -25,7 +26,18 @@ struct RecommendationTests {
     change(&facts)
     var request = SetupRequest(addresses: [])
     request.declined = declined
+    request.previous = previous
     return Recommendation(facts, request: request, usesTLS: false)
+  }
+
+  private func previousFile(_ text: String) throws -> PreviousSettings {
+    let directory = try TestDirectory()
+    let path = try directory.write("old.yaml", text)
+    return withExtendedLifetime(directory) { PreviousSettings(file: path) }
+  }
+
+  private func summary(of feature: Feature, _ result: Recommendation) -> String {
+    result.choices.first { $0.feature == feature }?.text ?? ""
   }
 
   private func deniedPermission(_ name: String, _ cause: DeniedPermission.Cause) throws
@@ -100,5 +112,33 @@ struct RecommendationTests {
     let command = "redis-cli -h s2 -p 1 SENTINEL SET m down-after-milliseconds 5000"
     #expect(result.serverCommands == (isChanged ? [command] : []))
     #expect(result.warnings.count == (isChanged ? 1 : 0))
+  }
+
+  @Test(arguments: [
+    ("replicas: in-sync", "In-sync durability keeps acknowledged writes", false),
+    ("replicas: all", "durability.replicas: all, so writes fail", true),
+    ("replicas: 1", "durability.replicas: 1, so a failover can lose", false),
+    ("minReplicas: 0", "durability.minReplicas: 0, so a failover can lose", false),
+    ("minReplicas: 2", "In-sync durability keeps acknowledged writes", true),
+  ]) func promisesFollowTheKeptDurability(setting: String, text: String, isAtRisk: Bool) throws {
+    let previous = try previousFile("durability: {mode: replicated, \(setting)}")
+    let result = recommend(previous: previous)
+    #expect(summary(of: .durability, result).contains(text))
+    #expect(result.pause?.contains("indefinite length") == isAtRisk)
+  }
+
+  @Test func mentionsSlowReadsUnlessTheFileKeepsRetryingThem() throws {
+    #expect(summary(of: .hostLoss, recommend()).contains("failover.slowReads: fail"))
+    let previous = try previousFile("failover: {slowReads: retry}")
+    #expect(!summary(of: .hostLoss, recommend(previous: previous)).contains("slowReads"))
+  }
+
+  @Test func namesTheStampKeyOfEachTopology() {
+    #expect(summary(of: .exactlyOnce, recommend()).contains("key holdfast:stamps."))
+    let cluster = recommend { facts in
+      facts.cluster = ClusterFacts()
+      facts.cluster?.shards = [.init(master: "n1:2", replicas: ["n2:2", "n3:2"])]
+    }
+    #expect(summary(of: .exactlyOnce, cluster).contains("key holdfast:stamps:{TAG}"))
   }
 }

@@ -56,7 +56,7 @@ extension Console {
     facts.unseenClients = clients.count { $0.peer?.pid == 0 }
     facts.areReplicasKnown = daemon.monitor.status.areReplicasKnown
     // The last rows are not findings: they state the pause to expect and what was inspected.
-    let pause = ExpectedPause(facts).map { Self.note("pause", "expected pause: \($0.text)") }
+    let pause = ExpectedPause(facts).map { Self.note("pause", $0.footer) }
     let notes = [pause, Self.note("asked", Doctor.scope(facts))].compactMap { $0 }
     return .array(Doctor.examine(facts).map(Self.row) + notes)
   }

@@ -21,10 +21,7 @@ extension DeploymentFacts {
     hostLossMilliseconds = settings.hostLossMilliseconds
     isExactlyOnce = settings.durability.exactlyOnce
     isDurabilityReplicated = settings.durability.mode == .replicated
-    if isDurabilityReplicated, settings.durability.replicas == nil {
-      requiredReplicas =
-        settings.durability.isInSync ? .inSync(minReplicas: settings.durability.minReplicas) : .all
-    }
+    writeRule = settings.durability.writeRule
     isRedisEncrypted = settings.redis.tls.enabled
     isAuthenticated = settings.redis.passwordFile != nil
     descriptorsMax = OpenFiles.countMax
