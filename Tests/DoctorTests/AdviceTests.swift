@@ -8,14 +8,14 @@ import Testing
 /// What findings say, and what they advise.
 struct AdviceTests {
   /// What replicas have yet to take is no data.
-  @Test func buffersOfReplicasFillNoMemory() {
+  @Test func replicaBuffersDoNotCountAsUsedMemory() {
     var facts = DeploymentFacts.healthy
     facts.nodes[0].info["used_memory"] = "1073741000"
     facts.nodes[0].info["mem_not_counted_for_evict"] = "1000000000"
     #expect(Doctor.examine(facts).isEmpty)
   }
 
-  @Test func whatIsAlikeAtManyNodesIsSaidOnce() throws {
+  @Test func mergesIdenticalFindingsAcrossNodes() throws {
     var facts = DeploymentFacts.healthy
     for index in 0..<3 { facts.nodes[index].settings["maxmemory"] = "0" }
     let findings = Doctor.examine(facts)
@@ -23,7 +23,7 @@ struct AdviceTests {
     #expect(findings.first?.subject == "10.0.0.1:6379, 10.0.0.2:6379, 10.0.0.3:6379")
   }
 
-  @Test func aWrongClockOfThisHostIsSaidOnce() {
+  @Test func reportsLocalClockSkewOnce() {
     var facts = DeploymentFacts.healthy
     for index in 0..<3 {
       facts.sentinels[index].skewMilliseconds = 5_000 + Int64(index)
@@ -32,7 +32,7 @@ struct AdviceTests {
     #expect(Doctor.examine(facts).map(\.code) == ["clock-skew"])
   }
 
-  @Test func itSaysWhatWasAsked() {
+  @Test func scopeListsTheCheckedServers() {
     var facts = DeploymentFacts.healthy
     #expect(Doctor.scope(facts) == "checked: this host, 3 of 3 sentinels, 3 of 3 Redis nodes")
     facts.nodes[1].failure = "refused"
@@ -41,7 +41,7 @@ struct AdviceTests {
     #expect(Doctor.scope(facts).hasPrefix("checked: this host, 2 of 3 Redis"))
   }
 
-  @Test func withoutSentinelsNobodyCanForgeOne() {
+  @Test func ignoresSentinelChannelAccessWithoutSentinel() {
     var facts = DeploymentFacts.healthy
     facts.masterName = nil
     facts.sentinels = []
@@ -66,7 +66,9 @@ struct AdviceTests {
     #expect(texts.filter { $0.contains("sentinel") || $0.contains("promoted") } == [])
   }
 
-  @Test(arguments: [true, false]) func onlySentinelDeploymentsNeedClient(hasSentinel: Bool) {
+  @Test(arguments: [true, false]) func onlySentinelDeploymentsNeedTheClientCommand(
+    hasSentinel: Bool
+  ) {
     var facts = DeploymentFacts.healthy
     if !hasSentinel { facts.masterName = nil }
     facts.nodes[0].absentCommands = ["CLIENT KILL", "CLIENT UNBLOCK"]
@@ -75,7 +77,7 @@ struct AdviceTests {
   }
 
   /// Nodes and sentinels log in as that user too, where they were given no other.
-  @Test func nothingIsTakenFromTheDefaultUser() throws {
+  @Test func neverAdvisesRestrictingTheDefaultUserWhileInUse() throws {
     var facts = DeploymentFacts.healthy
     for index in facts.nodes.indices { facts.nodes[index].info["acl-user"] = "default" }
     facts.nodes[0].mayPublishAsSentinel = true
@@ -90,7 +92,7 @@ struct AdviceTests {
     #expect(!open.advice.contains("default off"))
   }
 
-  @Test func whatIsMissingIsNamed() throws {
+  @Test func namesMissingPermissions() throws {
     var facts = DeploymentFacts.healthy
     facts.nodes[0].missingPermissions = ["WAIT", "CLIENT KILL"]
     let finding = try #require(Doctor.examine(facts).first)
@@ -105,7 +107,7 @@ struct AdviceTests {
   }
 
   /// Who follows the examples, and who follows the doctor, do the same.
-  @Test func theExamplesHaveWhatIsAdvised() throws {
+  @Test func exampleFilesUseTheAdvisedValues() throws {
     let redis = try Project.text("config/redis.conf.example")
     for line in [
       "#user holdfast on >CHANGE-ME \(Doctor.nodeRules(for: Feature.allCases, in: .sentinel))",
@@ -136,7 +138,7 @@ struct AdviceTests {
   }
 
   /// What is advised must not be the next finding.
-  @Test func whatIsAdvisedIsGood() {
+  @Test func advisedValuesProduceNoFindings() {
     var facts = DeploymentFacts.healthy
     for index in 0..<3 {
       facts.sentinels[index].settings["down-after-milliseconds"] =
@@ -170,9 +172,9 @@ struct AdviceTests {
   @Test(arguments: [
     "", "redis.example.org", "10.0.0", "10.0.0.256", "10.0.0.0/33", ":::", "1::2::3",
   ])
-  func namesAreNoNetworks(text: String) { #expect(IPNetwork(text) == nil) }
+  func rejectsInvalidIPNetworks(text: String) { #expect(IPNetwork(text) == nil) }
 
-  @Test func whatTheDaemonSaysOfItselfIsAFinding() {
+  @Test func daemonFaultsBecomeFindings() {
     var facts = DeploymentFacts.healthy
     facts.troubles = [.init(part: "metrics.listen", text: "the port is taken", advice: "Free it.")]
     let findings = Doctor.examine(facts)
@@ -182,7 +184,7 @@ struct AdviceTests {
 
   /// Whatever servers say of themselves, it can be judged.
   @Test(arguments: ["9223372036854775807", "-9223372036854775808", "inf", "", "1e9", "text"])
-  func nonsenseIsNoEnd(_ text: String) {
+  func malformedServerValuesDoNotCrash(_ text: String) {
     var facts = DeploymentFacts.healthy
     for index in facts.sentinels.indices {
       for name in facts.sentinels[index].settings.keys {

@@ -9,18 +9,18 @@ import Testing
 /// A good deployment gives nothing to change; each fault is found.
 struct DoctorTests {
   /// Right after a failover no sentinel has a list of the new master's replicas.
-  @Test func unknownReplicasAreNotMissed() {
+  @Test func unknownReplicaListIsNotReportedAsTooFewReplicas() {
     var facts = DeploymentFacts.healthy
     facts.nodes.removeLast(2)
     facts.areReplicasKnown = false
     #expect(!Doctor.examine(facts).contains { $0.code == "replicas-too-few" })
   }
 
-  @Test func aGoodDeploymentGivesNothingToChange() {
+  @Test func aHealthyDeploymentHasNoFindings() {
     #expect(Doctor.examine(DeploymentFacts.healthy).isEmpty)
   }
 
-  @Test func nothingKnownIsNothingJudged() {
+  @Test func unknownFactsProduceNoFindings() {
     var facts = DeploymentFacts()
     facts.masterName = "main"
     facts.sentinels = DeploymentFacts.healthy.sentinels.map {
@@ -400,7 +400,7 @@ struct DoctorTests {
 
   /// The sentinels still name the dead master, and tell its `run_id`.
   /// Until its failover ends, a leader's `SENTINEL MASTER` has the old address.
-  @Test func aLeaderDoesNotWatchAnotherMaster() {
+  @Test func aFailoverLeaderMayReportADifferentMaster() {
     var facts = DeploymentFacts.healthy
     for index in 0..<3 {
       facts.sentinels[index].settings.merge(["ip": "10.0.0.1", "port": "6379"]) { $1 }
@@ -411,7 +411,7 @@ struct DoctorTests {
     #expect(!Doctor.examine(facts).contains { $0.code == "masters-differ" })
   }
 
-  @Test func aReplicaThatWasJustPromotedIsNotAnotherRedis() {
+  @Test func aNewlyPromotedReplicaIsNotARunIDMismatch() {
     var facts = DeploymentFacts.healthy
     for index in 0..<3 {
       facts.sentinels[index].settings.merge(["ip": "10.0.0.9", "port": "6379", "runid": "old"]) {
@@ -422,7 +422,7 @@ struct DoctorTests {
     #expect(!Doctor.examine(facts).contains { $0.code == "master-another" })
   }
 
-  @Test(arguments: lone.indices) func whatFollowsFromAFaultIsNotSaid(index: Int) {
+  @Test(arguments: lone.indices) func reportsOnlyTheRootCause(index: Int) {
     let (code, change) = Self.lone[index]
     var facts = DeploymentFacts.healthy
     change(&facts)

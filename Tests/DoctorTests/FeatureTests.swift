@@ -34,7 +34,7 @@ struct FeatureTests {
     }
   }
 
-  @Test func theFixFollowsTheCause() throws {
+  @Test func adviceDependsOnWhyACommandIsDenied() throws {
     let (exists, replicaOf) = (try permission("EXISTS"), try permission("REPLICAOF"))
     let key = findings { $0.nodes[0].deniedPermissions = [DeniedPermission(exists, .keyOrChannel)] }
     #expect(key.map(\.code) == ["fast-failover-denied"])

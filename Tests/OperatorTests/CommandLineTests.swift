@@ -25,12 +25,12 @@ struct CommandLineTests {
   @Test(arguments: [
     "--socket /s --json sessions list ann", "sessions --socket=/s list --json -- ann",
     "--socket /other sessions list ann --socket /s --json",
-  ]) func theDaemonMayBeNamedFirst(line: String) throws {
+  ]) func connectionOptionsMayPrecedeTheSubcommand(line: String) throws {
     let list = try #require(parse(line) as? Sessions.List)
     #expect(list.common.socket == "/s" && list.user == "ann" && list.format.json)
   }
 
-  @Test func whatIsNotGivenHasItsDefault() throws {
+  @Test func omittedOptionsUseTheirDefaults() throws {
     let events = try #require(parse("events --since 7") as? Events)
     #expect(events.since == 7 && events.count == 50 && events.kind == nil && !events.follow)
     #expect(try #require(parse("top --interval 0.5") as? Top).interval == 0.5)

@@ -86,7 +86,7 @@ struct MigrationTests {
   @Test(arguments: [
     (9, 10, true), (10, 10, true), (11, 10, false), (11, 80, true), (12, 11, false),
     (12, 80, false), (80, 12, false), (80, 80, true),
-  ]) func serverVersions(writer: Int, reader: Int, isReadable: Bool) {
+  ]) func checksDumpCompatibilityBetweenVersions(writer: Int, reader: Int, isReadable: Bool) {
     #expect(DumpPayload.isReadable(writer, by: reader) == isReadable)
   }
 

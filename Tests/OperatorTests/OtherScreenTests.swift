@@ -57,7 +57,7 @@ struct OtherScreenTests {
         "serving", [("unanswered-ms", 2300)],
         "SERVING, but Redis has not replied for 2.3 s\nMaster"
       ),
-    ] as [(String, [(String, Int64)], String)]) func topBeginsWithWhatRequestsGoThrough(
+    ] as [(String, [(String, Int64)], String)]) func topStartsWithTheServingState(
       state: String, times: [(String, Int64)], begin: String
     )
   {
@@ -91,7 +91,7 @@ struct OtherScreenTests {
     #expect(text([("failures", .fields([]))]) == "No failed logins on that day.\n")
   }
 
-  @Test func anEndClaimsNoReplicaAndNoSessionThatWasNotThere() {
+  @Test func revocationReportsItsCountAndConfirmation() {
     #expect(Sessions.text(revoked: 0, isConfirmed: true) == "No session found.\n")
     #expect(
       Sessions.text(revoked: 2, isConfirmed: true)
@@ -101,13 +101,13 @@ struct OtherScreenTests {
     )
   }
 
-  @Test func topShowsAFence() {
+  @Test func topShowsPausedWrites() {
     let head = TopScreen().head(
       ScreenTests.status([("fence", .text("a failover")), ("fenced-ms", .integer(400))]))
     #expect(head.hasPrefix("SERVING, but writes are paused (400 ms so far): a failover\nWrites: "))
   }
 
-  @Test func json() {
+  @Test func repliesConvertToJSON() {
     let value = RESPValue.fields([
       ("text", .text("a \"b\"\n\u{1}\\")), ("list", .array([.integer(1), .null, .boolean(true)])),
       ("empty", .array([])), ("number", .double(1.5)),
@@ -127,7 +127,7 @@ struct OtherScreenTests {
         """)
   }
 
-  @Test func noEventIsToldApartFromAMisspeltKind() {
+  @Test func anEmptyEventSearchListsTheRecordedKinds() {
     let events = ["started", "master-switched", "started"].map { name in
       Fields(.fields([("event", .text(name))]))
     }
@@ -136,7 +136,7 @@ struct OtherScreenTests {
     #expect(Events.nothing(among: []) == "No events.\n")
   }
 
-  @Test func settingsAreShownWithWhatTheyWillBe() {
+  @Test func configShowIncludesPendingValues() {
     func line(_ key: String, _ source: String, _ changes: [(String, RESPValue)] = []) -> RESPValue {
       .fields([("key", .text(key)), ("value", .text("1")), ("source", .text(source))] + changes)
     }
@@ -156,7 +156,7 @@ struct OtherScreenTests {
         + "Advanced settings:\nb        1      /f:3\n")
   }
 
-  @Test func findings() {
+  @Test func doctorListsFindingsAndASummary() {
     let text = FindingList().text([
       Fields(
         .fields([

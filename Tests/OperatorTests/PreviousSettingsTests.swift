@@ -30,7 +30,7 @@ struct PreviousSettingsTests {
     )
   }
 
-  @Test func keepsSettingsInEverySpelling() throws {
+  @Test func keepsSettingsWrittenWithAliases() throws {
     let text = """
       sentinel: {addresses: 'redis+sentinel://a,b/m/3'}
       sessions: {prefix: 'shop:'}

@@ -10,7 +10,7 @@ struct RedundancyWaitTests {
     ScreenTests.status([("redundancy", .fields([("state", .text(state))])), ("fence", fence)])
   }
 
-  @Test func anAnswerCountsOnlyOnceItIsSteady() {
+  @Test func succeedsOnlyAfterRedundancyIsStable() {
     var wait = RedundancyWait(seconds: 60)
     let states = ["protected", "at-risk", nil, "protected", "lossy", "lossy"]
     let verdicts = states.enumerated().map { step, state in

@@ -29,7 +29,7 @@ struct ScreenEscapingTests {
     ]
   }
 
-  @Test func screensKeepTheirLines() {
+  @Test func controlCharactersDoNotAddScreenLines() {
     var random = SeededGenerator(seed: 36)
     let expected = Self.screens("x").map(\.controlCodes)
     let texts = (0..<100).map { _ in random.arbitraryText() }

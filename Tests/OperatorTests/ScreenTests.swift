@@ -37,7 +37,7 @@ struct ScreenTests {
     return Fields(.fields(fields))
   }
 
-  @Test func statusSaysWhatIs() {
+  @Test func statusShowsMasterSentinelsAndUptime() {
     let text = StatusScreen().text(Self.status())
     for part in [
       "SERVING\n", "10.0.0.1:6379 ('main', epoch 9)", "up 1 d 2 h",
@@ -54,14 +54,14 @@ struct ScreenTests {
   @Test(arguments: [
     ("waiting", "WAITING for a master: the reason"), ("no-master", "NO MASTER: the reason"),
     ("provisional", "SERVING, but most sentinels have not confirmed"),
-  ]) func statusNamesTheTrouble(state: String, words: String) {
+  ]) func statusDescribesEachDegradedState(state: String, words: String) {
     let status = Self.status([("state", .text(state)), ("reason", .text("the reason"))])
     #expect(StatusScreen().text(status).contains(words))
   }
 
   /// What an operator needs first in an outage: since when, what is waited for, and when requests
   /// begin to fail.
-  @Test func statusSaysSinceWhenAndUntilWhen() {
+  @Test func statusShowsOutageDurationAndRequestDeadline() {
     func text(_ state: String, _ changes: [(String, RESPValue)]) -> String {
       StatusScreen().text(
         Self.status(
@@ -93,7 +93,7 @@ struct ScreenTests {
   }
 
   /// A master may be verified, and no request get through.
-  @Test func theFirstLineIsTrueOfAMasterThatRefusesOrIsSilent() {
+  @Test func headlineReportsARejectingOrUnresponsiveMaster() {
     let full = Self.status([("refuses", .text("OOM no")), ("refuses-ms", .integer(5000))])
     #expect(
       StatusScreen().text(full).hasPrefix(
@@ -111,7 +111,7 @@ struct ScreenTests {
     #expect(fenced.hasPrefix("SERVING, but writes are paused: a failover\n"))
   }
 
-  @Test func aMasterIsVerifiedAtSomeMoment() {
+  @Test func statusShowsWhenTheMasterWasLastVerified() {
     let text = StatusScreen().text(
       Self.status([("verified-ms", .integer(1200)), ("master-ms", .integer(65_000))]))
     #expect(text.contains("in use for 1 min 5 s, "))
@@ -119,7 +119,7 @@ struct ScreenTests {
   }
 
   /// Its report counts what is over.
-  @Test func anOutageThatGoesOnCountsThoseWhoWait() {
+  @Test func anOngoingOutageCountsWaitingRequests() {
     let outage = RESPValue.fields([
       ("kind", .text("outage")), ("outcome", .text("underway")), ("waited", .integer(1)),
       ("wait-max-ms", .integer(200)), ("history", .text("continued")),
@@ -143,12 +143,12 @@ struct ScreenTests {
     #expect(StatusScreen().line(status).contains("requests have waited for 2.0 s"))
   }
 
-  @Test func statusShowsAFence() {
+  @Test func statusShowsPausedWrites() {
     let status = Self.status([("fence", .text("a leader")), ("fenced-ms", .integer(1500))])
     #expect(StatusScreen().text(status).contains("writes are paused (1.5 s so far): a leader"))
   }
 
-  @Test func underAFenceStatusSaysWhenWritesBeginToFail() {
+  @Test func statusShowsTheDeadlineOfPausedWrites() {
     let status = Self.status([
       ("fence", .text("a leader")), ("waiting", .integer(4)), ("oldest-wait-ms", .integer(2000)),
       ("fails-in-ms", .integer(13_000)),
@@ -156,7 +156,7 @@ struct ScreenTests {
     #expect(StatusScreen().text(status).contains("it fails with NOMASTER in 13"))
   }
 
-  @Test func statusShowsWhatDoesNotWorkAsItWasSet() {
+  @Test func statusShowsConfigurationProblems() {
     let troubles = RESPValue.array([
       .text("metrics.listen: the port is taken\u{1B}[2J"), .text("b"),
     ])
@@ -164,13 +164,13 @@ struct ScreenTests {
     #expect(text.contains("PROBLEM       metrics.listen: the port is taken [2J\nPROBLEM       b\n"))
   }
 
-  @Test func whatOthersSentCannotSteerTheTerminal() {
+  @Test func stripsTerminalEscapesFromUntrustedText() {
     let status = Self.status([("master", .text("\u{1B}[2Jevil\nline"))])
     let text = StatusScreen().text(status)
     #expect(!text.contains("\u{1B}") && text.contains(" [2Jevil line"))
   }
 
-  @Test func timelineIsInOrderAndFull() throws {
+  @Test func timelineListsEveryStepInOrder() throws {
     let failover = Fields(
       .fields([
         ("number", .integer(2)), ("kind", .text("crash")), ("old", .text("a:1")),
@@ -193,7 +193,7 @@ struct ScreenTests {
     #expect(lines.contains("  Requests    5 waited (p50 1 ms, p99 2 ms, max 3 ms), 4 retried"))
   }
 
-  @Test func whatIsLostIsNeverNothingWhereNobodyKnows() {
+  @Test func unknownDataLossIsNotShownAsNoLoss() {
     func row(_ history: String, kind: String = "planned") -> String {
       let failover = RESPValue.fields([
         ("history", .text(history)), ("possibly-lost-writes", .integer(0)), ("kind", .text(kind)),
@@ -208,13 +208,13 @@ struct ScreenTests {
   }
 
   @Test(arguments: ["continued", "behind", "unfenced", "broken", "unknown", "restarted"])
-  func onlyAContinuedHistoryIsPaintedAsGood(_ history: String) {
+  func onlyAContinuousReplicationHistoryIsGreen(_ history: String) {
     let timeline = Timeline(drawing: Drawing(isColored: true))
     let text = timeline.text(Fields(.fields([("history", .text(history))])))
     #expect(text.contains("\u{1B}[\(Tone.good.rawValue)m") == (history == "continued"))
   }
 
-  @Test func aFailoverThatMayHaveLostWritesIsNoSuccess() {
+  @Test func possibleWriteLossIsNotReportedAsSuccess() {
     func failover(_ history: String, lost: Int64) -> RESPValue {
       .fields([
         ("outcome", .text("switched")), ("history", .text(history)),
@@ -229,14 +229,14 @@ struct ScreenTests {
   }
 
   @Test(arguments: [(0, 3, false), (1, 4, false), (2, 4, false), (2, 3, true), (1, 1, true)])
-  func aFailoverIsCommandedOnlyWithAMajority(answering: Int64, known: Int64, isAllowed: Bool) {
+  func switchoverRequiresASentinelMajority(answering: Int64, known: Int64, isAllowed: Bool) {
     let status = Self.status([
       ("sentinels-reachable", .integer(answering)), ("sentinels-known", .integer(known)),
     ])
     #expect((PlannedFailover.whyTooFewSentinels(status) == nil) == isAllowed)
   }
 
-  @Test func aStrangerHasNoOpinionOfOurMaster() {
+  @Test func statusOmitsAForeignSentinelsReport() {
     let stranger = RESPValue.fields([
       ("sees-it", .text("down")), ("stranger", .boolean(true)), ("failure", .null),
     ])
@@ -244,19 +244,19 @@ struct ScreenTests {
     #expect(text.contains("another deployment") && !text.contains("down"))
   }
 
-  @Test func theLineForPromptsTellsOfAStranger() {
+  @Test func briefStatusNamesAForeignSentinel() {
     let stranger = RESPValue.fields([("address", .text("x:1")), ("stranger", .boolean(true))])
     let line = StatusScreen().line(Self.status([("sentinels", .array([stranger]))]))
     #expect(line.hasSuffix("2 of 3 sentinels reachable; x:1 monitors another deployment\n"))
   }
 
   /// Until a sentinel names the promoted node, the epoch at hand is the former master's.
-  @Test func aProvisionalMasterIsNamedByNoEpoch() {
+  @Test func statusOmitsTheEpochOfAnUnconfirmedMaster() {
     let text = StatusScreen().text(Self.status([("state", .text("provisional"))]))
     #expect(text.contains("'main', not confirmed yet") && !text.contains("epoch 9"))
   }
 
-  @Test func oneIsNoPlural() {
+  @Test func countsOfOneAreSingular() {
     let one = RESPValue.integer(1)
     let text = StatusScreen().text(
       Self.status([
@@ -268,13 +268,13 @@ struct ScreenTests {
     }
   }
 
-  @Test func lostWritesSayWhyTheirKeysAreNotWhole() {
+  @Test func lostWritesExplainTheirRedactedKeys() {
     let failover = Fields(.fields([("possibly-lost", .array([.text("INCR *")]))]))
     #expect(
       Timeline().text(failover).contains("    INCR *\n              (* hides the rest of a key"))
   }
 
-  @Test func nobodyIsThereToReplaceTheMaster() {
+  @Test func statusIsAtRiskWithoutAPromotableReplica() {
     let alone = Self.status([("risk", .text("no replica can be promoted"))])
     #expect(!StatusScreen.isHealthy(alone) && StatusScreen.isHealthy(Self.status()))
     #expect(
@@ -284,13 +284,13 @@ struct ScreenTests {
   }
 
   @Test(arguments: [(true, "promoted\n"), (false, "promoted (1 not replicating)")])
-  func aReplicaThatGetsNoWritesIsToldOf(isLinked: Bool, words: String) {
+  func statusCountsReplicasThatAreNotReplicating(isLinked: Bool, words: String) {
     let replica = RESPValue.fields([("promotable", .boolean(true)), ("linked", .boolean(isLinked))])
     let text = StatusScreen().text(Self.status([("replicas", .array([replica]))]))
     #expect(text.contains("1 of 1 can be \(words)"))
   }
 
-  @Test func aLineForPrompts() {
+  @Test func briefStatusIsOneLine() {
     let text = StatusScreen().line(Self.status())
     #expect(text == "SERVING; master 10.0.0.1:6379, 0 waiting, 2 of 3 sentinels reachable\n")
     #expect(
@@ -323,7 +323,7 @@ struct ScreenTests {
       lines([]).contains("Evidence    connection refused\n") && lines([]).contains("5 waited"))
   }
 
-  @Test func aRestartIsNoFailoverToItself() {
+  @Test func aRestartIsNotShownAsAFailover() {
     let text = Timeline().text(
       Fields(
         .fields([
@@ -335,7 +335,7 @@ struct ScreenTests {
     #expect(!text.contains("replica") && text.contains("the rest is lost"))
   }
 
-  @Test func aFailoverThatWasGivenUpLeadsNowhere() {
+  @Test func anAbortedFailoverShowsNoNewMaster() {
     let aborted = RESPValue.fields([
       ("number", .integer(3)), ("kind", .text("planned")), ("old", .text("a:1")), ("new", .null),
       ("outcome", .text("aborted")), ("evidence", .text("sentinel b:2 gave it up: no-good-slave")),
@@ -346,7 +346,7 @@ struct ScreenTests {
     #expect(!PlannedFailover.isDone(aborted), "whoever asked for it must hear that")
   }
 
-  @Test func replicasThatNobodyNamesAreUnknown() {
+  @Test func replicasAreShownAsUnknownWithoutAList() {
     for change in [("sentinels", RESPValue.array([])), ("replicas", .null)] {
       let text = StatusScreen().text(Self.status([change]))
       #expect(text.contains("Replicas: unknown") && !text.contains("none, so a failover"))

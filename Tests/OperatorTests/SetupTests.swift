@@ -149,7 +149,7 @@ struct SetupTests {
     }
   }
 
-  @Test func aRejectedTextLeavesNothingBehind() throws {
+  @Test func aRejectedConfigurationLeavesNoFiles() throws {
     let folder = try TestDirectory()
     let file = try ConfigurationFile(folder.write("f.yaml", Self.configuration), mayReplace: true)
     var temporary = ""

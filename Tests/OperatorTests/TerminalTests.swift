@@ -9,7 +9,7 @@ import Wording
 struct TerminalTests {
   private let narrow = Terminal(columns: 20, rows: 4)
 
-  @Test func longLinesGoOnBetweenWords() {
+  @Test func longLinesWrapBetweenWords() {
     #expect(narrow.wrapped("short\n") == "short\n")
     #expect(narrow.wrapped("one two three four five six") == "one two three four\n  five six")
     #expect(narrow.wrapped("  a  one two three four five") == "  a  one two three\n    four five")
@@ -25,12 +25,12 @@ struct TerminalTests {
     #expect(narrow.cropped("max µs  12345  678901") == "max µs  12345 \u{1B}[0m", "no 67890")
   }
 
-  @Test func whatMattersMostDoesNotScrollAway() {
+  @Test func tallOutputRepeatsTheSummaryAtTheEnd() {
     #expect(narrow.ending("WAITING\nb\nc\n", with: "WAITING\n") == "WAITING\nb\nc\n")
     #expect(narrow.ending("WAITING\nb\nc\nd\n", with: "WAITING\n").hasSuffix("d\n\nWAITING\n"))
   }
 
-  @Test(arguments: [20, 60, 80, 200]) func nothingEndsInTheMiddleOfAWord(columns: Int) {
+  @Test(arguments: [20, 60, 80, 200]) func wrappingKeepsWordsWholeAtAnyWidth(columns: Int) {
     let words = "every word of this text is found again in what is shown at any width"
     let shown = Terminal(columns: columns, rows: 9).wrapped("    " + words)
     #expect(shown.split { $0 == " " || $0 == "\n" }.joined(separator: " ") == words)
