@@ -2,7 +2,8 @@
 import Glibc
 
 extension NodeFile {
-  /// A snapshot of a new node has about 90 bytes. Its replication ID would add over 70.
+  /// A snapshot of a new node has about 90 bytes. A node that has replicated also saves its
+  /// replication ID, which adds over 70 bytes.
   private static let emptyBytesMax = 128
 
   /// Whether the node should have saved its data but would start empty, as on a rebuilt host.

@@ -164,7 +164,7 @@ struct NodeFile: Sendable {
     return (0..<Int(found.gl_pathc)).compactMap { found.gl_pathv[$0].map { String(cString: $0) } }
   }
 
-  /// Redis splits its configuration like inline requests, and itself rejects unbalanced quotes.
+  /// A line with unbalanced quotes is ignored, because Redis refuses to start with it.
   static func arguments(of line: Substring) -> [String] {
     (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map {
       String(decoding: $0, as: UTF8.self)

@@ -7,7 +7,7 @@ struct NodeReport: Sendable {
   /// Whether it has replicated since it started, and so may have writes that are on no disk.
   var hasReplicated: Bool
   var linkDownTime = Duration.zero
-  /// Whether it has keys or is loading them. Only ``Servers/reports(of:)`` checks this.
+  /// Whether it has keys or is loading them. It is checked only for an empty master.
   var hasData = false
 
   /// Whether this replica could lose writes by copying its returning master.

@@ -17,7 +17,7 @@ struct Servers: Sendable {
       func number(_ name: StaticString) -> Int32? {
         replies[1].infoField(name).flatMap { Int32($0) }
       }
-      // A link that was never up shows -1 or, before Redis 7.0, the seconds since 1970.
+      // A link that was never up shows -1 or, before Redis 6.2.2, the seconds since 1970.
       let down = number("master_link_down_since_seconds") ?? 0
       let wasNeverLinked = down < 0 || down > 1_000_000_000
       return NodeReport(
@@ -76,11 +76,12 @@ struct Servers: Sendable {
     await each(addresses) { try await open($0) }
   }
 
-  func reports(of addresses: [NodeAddress]) async -> Answers<NodeReport> {
+  func reports(of addresses: [NodeAddress], checkingData: Bool = false) async -> Answers<NodeReport>
+  {
     await each(addresses) { address in
       let connection = try await open(address)
       var report = try await connection.report()
-      report.hasData = try await connection.hasData()
+      if checkingData { report.hasData = try await connection.hasData() }
       return report
     }
   }

@@ -22,9 +22,10 @@ struct ClusterGuard: GuardedTopology {
     }
     let timeout = Duration.milliseconds(
       file["cluster-node-timeout"].flatMap { Int32($0) } ?? 15_000)
-    let reports = await nodes.reports(of: survey.replicas)
+    let isEmpty = file.isDataMissing
+    let reports = await nodes.reports(of: survey.replicas, checkingData: isEmpty)
     let electionTime = timeout * 2 + .seconds(2)
-    switch survey.startVerdict(reports, isEmpty: file.isDataMissing, electionTime: electionTime) {
+    switch survey.startVerdict(reports, isEmpty: isEmpty, electionTime: electionTime) {
     case .rejoin: return .done("Starting, because another master has taken over the slots.")
     case .startAsMaster:
       return .done("Starting as a master, because no known replica has outlived it.")

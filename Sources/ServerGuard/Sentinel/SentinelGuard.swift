@@ -18,9 +18,11 @@ struct SentinelGuard: GuardedTopology {
 
   func prepareStart() async throws -> Attempt {
     let survey = await survey()
-    let reports = await nodes.reports(of: survey.replicas + survey.polls.compactMap(\.master))
+    let isEmpty = file.isDataMissing
+    let reports = await nodes.reports(
+      of: survey.replicas + survey.polls.compactMap(\.master), checkingData: isEmpty)
     let verdict = survey.startVerdict(
-      isConfiguredAsReplica: file.isReplica, isEmpty: file.isDataMissing, isOwn: file.isOwn, reports
+      isConfiguredAsReplica: file.isReplica, isEmpty: isEmpty, isOwn: file.isOwn, reports
     )
     switch verdict {
     case .startAsReplica: return .done("Starting as a replica.")

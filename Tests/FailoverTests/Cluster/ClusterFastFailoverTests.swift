@@ -92,7 +92,7 @@ struct ClusterFastFailoverTests {
   func noElectionIsForcedIfALaggingReplicaCouldWinTheNext(lagging: Int) {
     cluster.nodes[lagging].offset -= 1
     kill(andRun: 1700)
-    expectRefusal("replica a\(lagging):7000 lags, and could win if a forced election failed")
+    expectRefusal("replica a\(lagging):7000 lags, and could be promoted if a forced election fails")
   }
 
   @Test func aReplicaThatHasJustReturnedMustHaveAllOfTheCandidatesData() {
@@ -101,7 +101,7 @@ struct ClusterFastFailoverTests {
     cluster.set(6, .running)
     cluster.nodes[3].offset += 1
     kill(andRun: 1700)
-    expectRefusal("replica a6:7000 lags, and could win if a forced election failed")
+    expectRefusal("replica a6:7000 lags, and could be promoted if a forced election fails")
   }
 
   @Test func aLaggingReplicaThatCannotBePromotedIsIgnored() {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Selects the replica that stands in a forced election.
+/// Selects the replica that runs in a forced election.
 enum CandidateSelection {
   /// Chooses the replica with the highest offset. Ties go to the host with the fewest masters, and
   /// then to the lowest id, so all hosts agree.
@@ -62,27 +62,30 @@ enum CandidateSelection {
     }
     guard best.currentEpoch == epoch else { throw ElectionObstacle("an election is in progress") }
     // The cluster holds its own election only for a master that is gone.
-    if incident.cause == .gone { try checkRivals(promotable, of: best, master) }
+    if incident.cause == .gone,
+      let rival = laggingRival(among: promotable, bestOffset: best.offset, master)
+    {
+      throw ElectionObstacle(
+        "replica \(rival) lags, and could be promoted if a forced election fails")
+    }
     return best
   }
 
-  /// A candidate that loses a forced election cannot stand in the cluster's own, which a sibling then
-  /// wins. So no sibling that can stand may lack acknowledged writes.
-  private static func checkRivals(
-    _ promotable: [(address: NodeAddress, node: NodeIdentity)], of best: ForcedFailover,
+  /// A candidate that loses a forced election is barred from the automatic one that follows, which a
+  /// sibling then wins. So no sibling may be known to lag. Equal offsets are not required, because a
+  /// busy master often dies between its writes to two replicas.
+  static func laggingRival(
+    among promotable: [(address: NodeAddress, node: NodeIdentity)], bestOffset: UInt64,
     _ master: NodeIdentity
-  ) throws(ElectionObstacle) {
-    // Redis does not elect a replica that has not synchronized since it started.
+  ) -> NodeAddress? {
+    // By default, Redis does not elect a replica that has not synchronized since it started.
     let histories = [master.replicationID, master.secondReplicationID]
     let rivals = promotable.filter { histories.contains($0.node.replicationID) }
     // Writes do not wait for a replica that is still catching up after a resync.
     let wereAllReplicating =
       master.replicaCount >= rivals.count && master.replicas.allSatisfy(\.hasAcknowledged)
-    let required = wereAllReplicating ? master.offset : best.offset
-    if let rival = rivals.first(where: { $0.node.offset < required }) {
-      throw ElectionObstacle(
-        "replica \(rival.address) lags, and could win if a forced election failed")
-    }
+    let required = wereAllReplicating ? master.offset : bestOffset
+    return rivals.first { $0.node.offset < required }?.address
   }
 
   /// A replica's recent report that it has lost this master.
