@@ -71,9 +71,9 @@ enum CandidateSelection {
     return best
   }
 
-  /// A candidate that loses a forced election is barred from the automatic one that follows, which a
-  /// sibling then wins. So no sibling may be known to lag. Equal offsets are not required, because a
-  /// busy master often dies between its writes to two replicas.
+  /// A candidate that loses a forced election is barred from the automatic one that follows, which
+  /// a sibling then wins. So no sibling may be known to lag. Equal offsets are not required,
+  /// because a busy master often dies between its writes to two replicas.
   static func laggingRival(
     among promotable: [(address: NodeAddress, node: NodeIdentity)], bestOffset: UInt64,
     _ master: NodeIdentity
