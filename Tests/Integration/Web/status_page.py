@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks the status page in Chromium on a desktop, a phone and a wall display, in light and dark: while serving, after a
 failover and in an outage, with Sentinel and on a cluster. The headline must give the state on at most two lines, and
-nothing may overflow the window, a table cell or a diagram's box.
+nothing may overflow the window, a table cell or a diagram's box. The long tier adds the redundancy states `lossy` and
+`unknown` to `protected` and `at-risk`.
 
     python3 status_page.py [FOLDER]      keeps the pictures there
 
@@ -159,6 +160,20 @@ def check_cluster(browser):
         lab.stop()
 
 
+def check_unprotected(browser, lab):
+    """Yields what is wrong with the pages of two more daemons, whose redundancy is `lossy` and `unknown`."""
+    program = topology.holdfastd_program()
+    for state, options, mentions in (
+        ("lossy", lab.backend_options(), ["but the last writes may not", "use in-sync durability"]),
+        ("unknown", ["--set", f"redis.address={topology.HOST}:{lab.master_port}"], ["cannot see the servers behind"]),
+    ):
+        address, path = f"{topology.HOST}:{lab.free_port()}", os.path.join(lab.folder, f"{state}.sock")
+        daemon = lab.run(state, program, [program, "--listen", path, "--set", f"metrics.listen={address}", *options])
+        topology.wait_until(f"the {state} daemon", lambda path=path: topology.ask(path, "PING"))
+        yield from check_windows(browser, f"http://{address}/?paused", state, ["Serving", *mentions], ["Master"])
+        daemon.kill()
+
+
 def main():
     lab = topology.Topology()
     port = lab.free_port()
@@ -188,9 +203,12 @@ def main():
         old = lab.master_port
         everywhere = ["This host", "Sentinel", "Sentinel", "Sentinel"]
         check("all well", ["Serving"],
-              [f"Master: {topology.HOST}:{old}", "one server process", "None recorded.", f"Host {os.uname().nodename}",
-               f"Master name {topology.MASTER_NAME}"], [*everywhere, "Master", "Replica", "Replica"], 0)
+              [f"Master: {topology.HOST}:{old}", "one server process on this host can be lost without losing a write",
+               "None recorded.", f"Host {os.uname().nodename}", f"Master name {topology.MASTER_NAME}"],
+              [*everywhere, "Master", "Replica", "Replica"], 0)
         poll("the rate and latency charts", charts_are_drawn, RELOAD_SECONDS)
+        if topology.IS_LONG_TIER:
+            failures.extend(check_unprotected(browser, lab))
         lab.kill_master()
         lab.adopt_new_master()
         check("a failover", ["Serving, at risk"],
@@ -213,7 +231,8 @@ def main():
     for failure in failures:
         print(f"FAIL    status page: {failure}")
     if not failures:
-        print(f"PASS    status page in Chromium: {len(WINDOWS)} windows in 4 situations")
+        situations = 6 if topology.IS_LONG_TIER else 4
+        print(f"PASS    status page in Chromium: {len(WINDOWS)} windows in {situations} situations")
     return 1 if failures else 0
 
 
