@@ -333,7 +333,7 @@ extension KeyTable {
     Field(
       "exactlyOnce", \.exactlyOnce, .flag,
       "Retry non-idempotent writes that a new master lacks, instead of replying `UNCERTAIN`.",
-      details: "Applies to replicated writes. Requires Redis 7.0, and is refused on a cluster."),
+      details: "Applies to replicated writes. Requires Redis 7.0."),
   ]
 
   static let replay: Field<ProxyConfiguration> =
