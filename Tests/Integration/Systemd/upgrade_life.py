@@ -14,7 +14,8 @@ from upgrade_load import Load, connect, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CONFIGURATION = "/etc/holdfast/holdfastd.yaml"
-ROUNDS = 20
+# What the previous release rejects. The first continues the configuration's last section, `durability`.
+NEW_SETTINGS = ("  exactlyOnce: true\n", "failover:\n  slowReads: fail\n", "pool:\n  blockingPerWorker: 100\n")
 
 
 def start_sentinel():
@@ -32,12 +33,6 @@ def start_cluster():
     return servers, f"cluster:\n  addresses: [{servers.seeds}]\n"
 
 
-def wait_for_progress(load):
-    before = dict(load.rounds)
-    wait_until(f"{ROUNDS} more rounds of every app",
-               lambda: all(app in load.failures or load.rounds[app] >= before[app] + ROUNDS for app in before), 120)
-
-
 def upgrade_under_load(configuration):
     """Returns the number of rounds that the apps completed."""
     output("dpkg", "-i", f"{HERE}/old.deb", seconds=120)
@@ -51,11 +46,11 @@ def upgrade_under_load(configuration):
         old_pid, old_version = main_pid(), output("holdfastd", "--version")
 
         with Load() as load:
-            wait_for_progress(load)
+            load.wait_for_progress()
             # The option answers dpkg's question about the configuration, as the manual says to.
             output("dpkg", "--force-confold", "-i", f"{HERE}/new.deb", seconds=120)
             wait_until("the new daemon", lambda: state() == ("active", "running") and main_pid() != old_pid, 60)
-            wait_for_progress(load)
+            load.wait_for_progress()
 
         assert os.path.samefile(f"/proc/{main_pid()}/exe", "/usr/bin/holdfastd"), "the old binary still runs"
         assert output("holdfastd", "--version") != old_version, "both packages have the same daemon"
@@ -72,7 +67,7 @@ def upgrade_under_load(configuration):
 
 
 def downgrade_under_load():
-    """Follows guides/downgrade.md, beginning with a setting that the older release does not know."""
+    """Follows guides/downgrade.md, beginning with settings that the older release does not know."""
     check, install = re.findall(r"(?s)```sh\n(.*?)```", Path(HERE, "downgrade.md").read_text("utf-8"))
 
     def follow(block):
@@ -82,16 +77,17 @@ def downgrade_under_load():
 
     file = Path(CONFIGURATION)
     configuration, new_pid = file.read_text("ascii"), main_pid()
-    file.write_text(f"{configuration}failover:\n  slowReads: fail\n", "ascii")
-    expect(follow(check), 78)
+    for setting in NEW_SETTINGS:
+        file.write_text(configuration + setting, "ascii")
+        expect(follow(check), 78)
     file.write_text(configuration, "ascii")
     expect(follow(check), 0)
     with connect() as client, Load() as load:
         session = client.call("SESSION.CREATE", "data", "USER", "kept")[0]
-        wait_for_progress(load)
+        load.wait_for_progress()
         expect(follow(install), 0)
         wait_until("the older daemon", lambda: state() == ("active", "running") and main_pid() != new_pid, 60)
-        wait_for_progress(load)
+        load.wait_for_progress()
         expect(client.call("SESSION.GET", session)[0], b"data")
     output("holdfast", "status")
     assert not load.failures, list(load.failures.values())

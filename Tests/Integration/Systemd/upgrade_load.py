@@ -4,16 +4,18 @@ import itertools
 import threading
 
 import resp
+from topology import wait_until
 
 PATH = "/run/holdfast/holdfast.sock"
 # On a cluster, these hash tags belong to the first, second and third shard.
 TAGS = ("{b}", "{c}", "{a}")
 # Between rounds, so that the apps leave dpkg some CPU time.
 PAUSE_SECONDS = 0.005
+ROUNDS = 20
 
 
-def connect():
-    return resp.Connection(PATH, timeout=60)
+def connect(path=PATH):
+    return resp.Connection(path, timeout=60)
 
 
 def expect(got, expected):
@@ -87,8 +89,6 @@ def login_and_logout(redis):
         expect(redis.call("SESSION.LOGOUTALL", "bob")[0], 1)
         expect(redis.call("SESSION.GET", session), None)
         yield
-# Between rounds, so that the apps leave dpkg some CPU time.
-PAUSE_SECONDS = 0.005
 
 
 def connection_per_request(_):
@@ -105,11 +105,12 @@ APPS = (counter, pipeline, transaction, script, job_queue, locked_session, lock_
 class Load:
     """Runs every app in its own thread while the block runs. An app stops at its first failure."""
 
-    def __init__(self):
-        self.rounds = dict.fromkeys(APPS, 0)
+    def __init__(self, apps=APPS, path=PATH, pause=PAUSE_SECONDS):
+        self._path, self._pause = path, pause
+        self.rounds = dict.fromkeys(apps, 0)
         self.failures = {}
         self._stopping = threading.Event()
-        self._threads = [threading.Thread(target=self._run, args=(app,), daemon=True) for app in APPS]
+        self._threads = [threading.Thread(target=self._run, args=(app,), daemon=True) for app in apps]
 
     def __enter__(self):
         for thread in self._threads:
@@ -121,12 +122,17 @@ class Load:
         for thread in self._threads:
             thread.join(70)
 
+    def wait_for_progress(self):
+        before = dict(self.rounds)
+        wait_until(f"{ROUNDS} more rounds of every app",
+                   lambda: all(app in self.failures or self.rounds[app] >= before[app] + ROUNDS for app in before), 120)
+
     def _run(self, app):
         try:
-            with connect() as redis:
+            with connect(self._path) as redis:
                 for _ in app(redis):
                     self.rounds[app] += 1
-                    if self._stopping.wait(PAUSE_SECONDS):
+                    if self._stopping.wait(self._pause):
                         return
         except Exception as error:
             self.failures[app] = f"{app.__name__}, round {self.rounds[app] + 1}: {error!r}"
