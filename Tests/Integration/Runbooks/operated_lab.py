@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The host loss labs as an operator has them: services that can be restarted, and a file from `holdfast init`."""
-import contextlib
 import os
-import re
 import socket
 from pathlib import Path
 from unittest import mock
@@ -15,20 +13,17 @@ from hostlab.sentinel_lab import SENTINEL_PORT, SentinelLab
 import apps
 import deployment
 import topology
+from operator_steps import OperatorSteps, expect
 from pages import NODES
 from process_lab import Proxy, poll
-from terminal import Terminal
+from terminal import StandInTerminal
 
 
-def expect(what, actual, expected):
-    if actual != expected:
-        raise RuntimeError(f"{what}: expected {expected!r}, got {actual!r}")
-
-
-class OperatedLab(HostLab):
+class OperatedLab(OperatorSteps, HostLab):
     def __init__(self, setup):
         super().__init__(setup)
-        self.terminal = Terminal(self)
+        self.is_cluster = setup.is_cluster
+        self.terminal = StandInTerminal(self)
         self.config = f"{self.folder}/holdfastd.yaml"
         self.password_file = self.write("password", deployment.PASSWORD)
         # The executable that a server runs after its next start, if that has changed.
@@ -81,10 +76,7 @@ class OperatedLab(HostLab):
             server.process = self.run(server.name, topology.server_program(),
                                       ["redis-server", stock, *(["--sentinel"] if is_sentinel else [])])
         poll(f"a reply from {server.name}", lambda: topology.ask(server.socket, "PING"), 0.02)
-        if is_sentinel:
-            self.on_sentinel(server, NODES.stop_new_sentinel)
-        else:
-            self.on_node(server, NODES.stop_new_node)
+        self.terminal.run(NODES.stop_new_host, server.host, {"redis-*": server})
 
     def systemctl(self, action, service):
         """`service` is a server, or the first app host's App."""
@@ -99,45 +91,17 @@ class OperatedLab(HostLab):
             self.launch(service, self.programs.get(service))
             poll(f"the end of {service.name}'s load", lambda: service.ask("PING"), 0.02)
 
-    def on_node(self, node, block, /, **variables):
-        return self.terminal.run(block, node.host, {"redis-server": node}, **variables)
+    def read(self, _host, path):
+        return Path(path).read_text()
 
-    def on_sentinel(self, sentinel, block):
-        return self.terminal.run(block, sentinel.host, {"redis-sentinel": sentinel})
-
-    def master(self, shard=0):
-        return poll("a master that all other nodes follow", lambda: self.settled_master(shard))
-
-    def lists_as_replicating(self, status, node):
-        """Reads the output of `holdfast status` as the pages tell the operator to."""
-        address = re.escape(node.address)
-        if self.setup.is_cluster:
-            return bool(re.search(rf"{address}\b(?! \(not replicating)", status))
-        return bool(re.search(rf"(?m)^ +{address} +yes +yes ", status))
-
-    def wait_until_replicating(self, node):
-        self.terminal.repeat(NODES.check_replica, self.app_host,
-                             lambda status: self.lists_as_replicating(status, node), node=node.address)
-
-    def promote(self, node):
-        """Makes a cluster's replica the master of its shard."""
-        def is_promoted():
-            expect("CLUSTER FAILOVER", self.terminal.run(NODES.promote, self.app_host, node=node.address), "OK\n")
-            with contextlib.suppress(RuntimeError):
-                return poll("a promotion", lambda: node.ask("ROLE")[0] == b"master", seconds=6)
-
-        poll(f"the election of {node.name}", is_promoted)
-        shard = next(index for index, nodes in enumerate(self.shards) if node in nodes)
-        poll(f"the promotion of {node.name}", lambda: self.settled_master(shard) is node)
+    def unit_of(self, _node):
+        return "redis-server"
 
     def spread_masters(self):
         """Returns each of a cluster's shards to its first master."""
         for index, (first, *_) in enumerate(self.shards):
-            if self.setup.is_cluster and self.master(index) is not first:
+            if self.is_cluster and self.master(index) is not first:
                 self.promote(first)
-
-    def wait_until_healthy(self):
-        return self.terminal.repeat(NODES.check_health, self.app_host)
 
     def expect_undisturbed(self, app, crashes=0):
         """Stops the app's clients, which must have seen nothing but what the manual allows for these crashes."""

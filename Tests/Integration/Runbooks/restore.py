@@ -13,7 +13,7 @@ from hostlab.workload import REPLY_SECONDS
 
 import apps
 import resp
-from operated_lab import expect
+from operator_steps import expect
 from pages import BACKUP
 from process_lab import poll
 
@@ -35,7 +35,7 @@ class Data:
 
     def __init__(self, lab, socket):
         self.socket = socket
-        self.database = 0 if lab.setup.is_cluster else 2
+        self.database = 0 if lab.is_cluster else 2
         for key, value in KEPT.items():
             self.call("SET", key, value, "EX", 5000)
         for key in [*PLAIN_SESSIONS, "attached"]:
@@ -106,7 +106,7 @@ class Visitors:
 def back_up(lab):
     """Returns each shard's snapshot."""
     backup = Path(lab.folder, "backup")
-    if not lab.setup.is_cluster:
+    if not lab.is_cluster:
         lab.terminal.run(BACKUP.back_up_master, lab.app_host, node=lab.master().address, file=backup)
         return [backup]
     lab.terminal.run(BACKUP.back_up_cluster, lab.app_host, node=lab.master().address, backup=backup)
@@ -115,7 +115,7 @@ def back_up(lab):
     return [next(backup.glob(f"*{masters[_slots(shard)[0]]}.rdb")) for shard in range(len(lab.shards))]
 
 
-def load_snapshots(lab, snapshots, lock_out):
+def load_snapshots(lab, snapshots, locks_out=True):
     """Steps 1 to 4."""
     blocks = {"appendonly\nyes\n": BACKUP.install_snapshot, "appendonly\nno\n": BACKUP.install_dump}
     install = {node: blocks[lab.on_node(node, BACKUP.check_persistence, node=node.address)] for node in lab.nodes}
@@ -123,10 +123,13 @@ def load_snapshots(lab, snapshots, lock_out):
         lab.on_sentinel(sentinel, BACKUP.stop_sentinel)
     # Masters come first, so a cluster may fail over meanwhile.
     for node in lab.nodes:
-        lock_out(node)
+        if locks_out:
+            expect("the lockout", lab.on_node(node, BACKUP.stop_and_lock_out), "disabled\n")
+        else:
+            lab.systemctl("stop", node)
     for shard, snapshot in zip(lab.shards, snapshots, strict=True):
         for node in shard:
-            lab.on_node(node, install[node], dir=lab.directory_of(node), file=snapshot)
+            lab.on_node(node, install[node] + BACKUP.override_guard, file=snapshot)
     for node in reversed(lab.nodes):
         lab.on_node(node, BACKUP.start_node)
     for sentinel in lab.sentinels:
@@ -135,6 +138,20 @@ def load_snapshots(lab, snapshots, lock_out):
         output = lab.terminal.run(BACKUP.count_keys, lab.app_host, node=lab.master(shard).address, file=snapshot)
         read, expired, loaded = map(int, re.findall(r"\d+", output))
         expect("the keys that the master loaded", expired + loaded, read)
+
+
+def log_out_and_let_in(lab, data):
+    """Steps 5 to 7."""
+    with temporary_daemon(lab) as socket:
+        poll("a daemon that Redis has turned away", lambda: any(node.ask("ACL", "LOG") for node in lab.nodes))
+        expect("the sessions that the backup brings back", data.accepted(socket, omitting="adopted"),
+               set(data.probes) - {"adopted", "encrypted"})
+        lab.terminal.run(BACKUP.delete_plain_sessions, lab.app_host, socket=socket, db=data.database, prefix=PREFIX)
+        # A repetition finds no session, and exits with 1.
+        poll("a confirmed logout", lambda: lab.terminal.attempt(BACKUP.log_out_everybody, lab.app_host, socket=socket)[
+            1].endswith(("will survive a failover.\n", "No session found.\n")), 0.5, 45)
+    for node in lab.nodes:
+        expect("step 7", lab.terminal.run(BACKUP.let_in, lab.app_host, node=node.address), "OK\nOK\n")
 
 
 def check(lab, uses_aof=True):
@@ -155,22 +172,12 @@ def check(lab, uses_aof=True):
     visitors = Visitors(data)
     visitors.visit(running.daemon.socket)
 
-    load_snapshots(lab, snapshots, lambda node: expect(
-        "the lockout", lab.on_node(node, BACKUP.stop_and_lock_out, conf=lab.conf_of(node)), "disabled\n"))
+    load_snapshots(lab, snapshots)
     with lab.network.inside(stopped.host), lab.state_of(stopped.name):
         command = lab.daemon_command(stopped.name)
         lab.run(stopped.name, command[0], command)
     visitors.visit(stopped.daemon.socket)
-    with temporary_daemon(lab) as socket:
-        poll("a daemon that Redis has turned away", lambda: any(node.ask("ACL", "LOG") for node in lab.nodes))
-        expect("the sessions that the backup brings back", data.accepted(socket, omitting="adopted"),
-               set(data.probes) - {"adopted", "encrypted"})
-        lab.terminal.run(BACKUP.delete_plain_sessions, lab.app_host, socket=socket, db=data.database, prefix=PREFIX)
-        # A repetition finds no session, and exits with 1.
-        poll("a confirmed logout", lambda: lab.terminal.attempt(BACKUP.log_out_everybody, lab.app_host, socket=socket)[
-            1].endswith(("will survive a failover.\n", "No session found.\n")), 0.5, 45)
-    for node in lab.nodes:
-        expect("step 7", lab.terminal.run(BACKUP.let_in, lab.app_host, node=node.address), "OK\nOK\n")
+    log_out_and_let_in(lab, data)
 
     new = apps.App(lab, ())
     for app in (running, stopped, new):
@@ -192,7 +199,7 @@ def check(lab, uses_aof=True):
 def temporary_daemon(lab):
     """Step 5."""
     socket = lab.socket_of("temporary")
-    config = lab.write("temporary.yaml", re.sub(r"(?m)^listen:\n( .*\n)*", "", Path(lab.config).read_text()))
+    config = lab.write("temporary.yaml", re.sub(r"(?m)^listen:\n( .*\n)*", "", lab.read(lab.app_host, lab.config)))
     daemon = lab.terminal.start("temporary", f"exec {BACKUP.temporary_daemon}", lab.app_host, config=config,
                                 socket=socket, admin_password_file=lab.password_file)
     replicas = [node for index, shard in enumerate(lab.shards) for node in shard if node is not lab.master(index)]
@@ -209,7 +216,8 @@ def expect_restored(lab, data):
     for index, shard in enumerate(lab.shards):
         for node in shard:
             expect(f"the apps' keys on {node.name}", app_keys(node, data), app_keys(lab.master(index), data))
-            expect(f"the saved user on {node.name}", "\nuser holdfast on " in Path(lab.conf_of(node)).read_text(), True)
+            saved = lab.read(node.host, lab.conf_of(node))
+            expect(f"the saved user on {node.name}", "\nuser holdfast on " in saved, True)
     expect("the apps' keys", set().union(*(app_keys(node, data) for node in lab.nodes)), set(KEPT))
 
 
@@ -228,6 +236,6 @@ def check_without_lockout(lab):
     data.expect_revoked(app.daemon.socket)
     visitors = Visitors(data)
     visitors.visit(app.daemon.socket)
-    load_snapshots(lab, snapshots, lambda node: lab.systemctl("stop", node))
+    load_snapshots(lab, snapshots, locks_out=False)
     poll("all revoked sessions to come back", lambda: visitors.accepted == set(data.probes) - {SPARE})
     visitors.stop()

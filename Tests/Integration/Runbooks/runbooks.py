@@ -2,6 +2,7 @@
 """Follows guides/backup.md and guides/nodes.md as printed, on hosts in private network namespaces.
 
 The servers use the example files with their ACL users, and the daemons use the file that `holdfast init` writes.
+Tests/Integration/Systemd/walkthrough follows the same steps under a real systemd, which takes much longer.
 
 HOLDFAST_DAEMON names the daemon to test, with holdfast beside it. HOLDFAST_REDIS_SERVER names the server, which must be
 Redis 7 or later. HOLDFAST_NEXT_REDIS_SERVER names the server to upgrade to. It defaults to the Redis 8 that

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An operator's shell on the lab's hosts. It runs blocks unchanged, with its own `sudo` and `systemctl` in PATH."""
+"""An operator's shell, which runs the pages' blocks unchanged."""
+import abc
 import os
 import select
 import socket
@@ -19,42 +20,14 @@ STAND_INS = {
 }
 
 
-class Terminal:
-    def __init__(self, lab):
-        self.lab = lab
-        stand_ins = Path(lab.folder, "bin")
-        stand_ins.mkdir()
-        for name, script in STAND_INS.items():
-            (stand_ins / name).write_text(f"#!/bin/bash\n{script}\n")
-            (stand_ins / name).chmod(0o755)
-        path = [str(stand_ins), os.path.dirname(topology.holdfastd_program()), os.environ["PATH"]]
-        self.environment = {**os.environ, "PATH": os.pathsep.join(path), "REDISCLI_AUTH": deployment.PASSWORD,
-                            "HOLDFAST_SOCKET": lab.socket}
-
-    def start(self, name, block, host, descriptors=(), **variables):
+class Terminal(abc.ABC):
+    @abc.abstractmethod
+    def start(self, name, block, host, **variables):
         """Starts a block whose output goes to the log `name`. Any failing command ends it."""
-        with self.lab.network.inside(host):
-            return self.lab.run(name, "bash", ["bash", "-euo", "pipefail", "-c", block], pass_fds=descriptors,
-                                env={**self.environment, **{key: str(value) for key, value in variables.items()}})
 
+    @abc.abstractmethod
     def attempt(self, block, host, services=None, **variables):
-        """Returns the exit status and the output. `services` maps unit names to what the lab's `systemctl` takes."""
-        log = Path(self.lab.folder, "terminal.log")
-        with log.open("a") as file:
-            file.write(f"\n--- {time.strftime('%T')} on {host} with {variables}\n{block}\n")
-        start, deadline = log.stat().st_size, time.monotonic() + BLOCK_SECONDS
-        ours, theirs = socket.socketpair()
-        with ours, theirs:
-            shell = self.start("terminal", block, host, [theirs.fileno()], LAB_DESCRIPTOR=theirs.fileno(), **variables)
-            while shell.poll() is None:
-                if time.monotonic() > deadline:
-                    raise subprocess.TimeoutExpired(block, BLOCK_SECONDS)
-                if select.select([ours], [], [], 0.02)[0]:
-                    action, *units = ours.recv(1024).decode().split()
-                    for unit in units:
-                        self.lab.systemctl(action, services[unit])
-                    ours.sendall(b"\n")
-        return shell.returncode, log.read_bytes()[start:].decode(errors="replace")
+        """Returns the exit status and the output. `services` maps unit names to what a stand-in `systemctl` takes."""
 
     def run(self, block, host, services=None, **variables):
         status, output = self.attempt(block, host, services, **variables)
@@ -76,3 +49,41 @@ class Terminal:
         except RuntimeError as error:
             raise RuntimeError(f"{error} of:\n{block}{outputs[-1]}") from None
         return outputs[-1]
+
+
+class StandInTerminal(Terminal):
+    """For hosts without systemd. It has its own `sudo` and `systemctl` in PATH."""
+
+    def __init__(self, lab):
+        self.lab = lab
+        stand_ins = Path(lab.folder, "bin")
+        stand_ins.mkdir()
+        for name, script in STAND_INS.items():
+            (stand_ins / name).write_text(f"#!/bin/bash\n{script}\n")
+            (stand_ins / name).chmod(0o755)
+        path = [str(stand_ins), os.path.dirname(topology.holdfastd_program()), os.environ["PATH"]]
+        self.environment = {**os.environ, "PATH": os.pathsep.join(path), "REDISCLI_AUTH": deployment.PASSWORD,
+                            "HOLDFAST_SOCKET": lab.socket}
+
+    def start(self, name, block, host, descriptors=(), **variables):
+        with self.lab.network.inside(host):
+            return self.lab.run(name, "bash", ["bash", "-euo", "pipefail", "-c", block], pass_fds=descriptors,
+                                env={**self.environment, **{key: str(value) for key, value in variables.items()}})
+
+    def attempt(self, block, host, services=None, **variables):
+        log = Path(self.lab.folder, "terminal.log")
+        with log.open("a") as file:
+            file.write(f"\n--- {time.strftime('%T')} on {host} with {variables}\n{block}\n")
+        start, deadline = log.stat().st_size, time.monotonic() + BLOCK_SECONDS
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            shell = self.start("terminal", block, host, [theirs.fileno()], LAB_DESCRIPTOR=theirs.fileno(), **variables)
+            while shell.poll() is None:
+                if time.monotonic() > deadline:
+                    raise subprocess.TimeoutExpired(block, BLOCK_SECONDS)
+                if select.select([ours], [], [], 0.02)[0]:
+                    action, *units = ours.recv(1024).decode().split()
+                    for unit in units:
+                        self.lab.systemctl(action, services[unit])
+                    ours.sendall(b"\n")
+        return shell.returncode, log.read_bytes()[start:].decode(errors="replace")

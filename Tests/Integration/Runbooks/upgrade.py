@@ -4,7 +4,7 @@ import re
 import subprocess
 
 import apps
-from operated_lab import expect
+from operator_steps import expect
 from pages import NODES
 
 
@@ -14,31 +14,37 @@ def version(program):
     return re.findall(r"v=(\S+)", output)[0]
 
 
+def follow(lab, install):
+    """`install` installs the new release for one server."""
+    def upgrade_node(node):
+        install(node)
+        lab.on_node(node, NODES.restart_node)
+        lab.wait_until_replicating(node)
+
+    for index, shard in enumerate(lab.shards):
+        master = lab.master(index)
+        for node in shard:
+            if node is not master:
+                upgrade_node(node)
+        switchover = NODES.switch_shard if lab.is_cluster else NODES.switch_master
+        lab.terminal.run(f"exec <<<y\n{switchover}", lab.app_host, node=master.address)
+        upgrade_node(master)
+    lab.spread_masters()
+    for sentinel in lab.sentinels:
+        install(sentinel)
+        lab.on_sentinel(sentinel, NODES.restart_sentinel)
+        lab.terminal.repeat("sudo holdfast status", lab.app_host, lambda status: "3 of 3 reachable" in status)
+    lab.wait_until_healthy()
+
+
 def check(lab, program):
     app = lab.start_app()
     lab.wait_until_healthy()
     app.start_writing()
     servers = [*lab.nodes, *lab.sentinels]
     old_processes = [server.process for server in servers]
-
-    def upgrade_node(node):
-        lab.programs[node] = program
-        lab.on_node(node, NODES.restart_node)
-        lab.wait_until_replicating(node)
-
     apps.wait_for_writes([app])
-    for master, *replicas in lab.shards:
-        for replica in replicas:
-            upgrade_node(replica)
-        switchover = NODES.switch_shard if lab.setup.is_cluster else NODES.switch_master
-        lab.terminal.run(f"exec <<<y\n{switchover}", lab.app_host, node=master.address)
-        upgrade_node(master)
-    lab.spread_masters()
-    for sentinel in lab.sentinels:
-        lab.programs[sentinel] = program
-        lab.on_sentinel(sentinel, NODES.restart_sentinel)
-        lab.terminal.repeat("holdfast status", lab.app_host, lambda status: "3 of 3 reachable" in status)
-    lab.wait_until_healthy()
+    follow(lab, lambda server: lab.programs.update({server: program}))
     lab.expect_undisturbed(app)
     expect("old processes that still run", [process for process in old_processes if process.poll() is None], [])
     expect("servers with another version",

@@ -1,71 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the walkthrough for one topology. `walkthrough` starts this in new network and mount namespaces."""
-import contextlib
-import itertools
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
+import traceback
 
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE / "../Drivers"))
-from topology import PROJECT, wait_until  # noqa: E402
-
-PACKAGES = Path(os.environ["packages"])  # noqa: SIM112
-PAGE = Path(PROJECT, "Sources/Documentation/guides/walkthrough.md").read_text()
-PREPARE, SENTINEL, CLUSTER, INSTALL, CHECK, REBOOT, SPREAD, SETTLE = re.findall(r"(?s)```sh\n(.*?)```", PAGE)
-PROVISION = "apt-get update; apt-get -y install openssh-server sudo; systemctl enable --now ssh"
-STEP_SECONDS = 600
-BRIDGE_PORTS = itertools.count()
-
-
-def check(what: str, is_true: object, output: str) -> None:
-    if not is_true:
-        raise RuntimeError(f"{what}:\n{output}")
-    print("ok   ", what, flush=True)
-
-
-class Host:
-    """A box whose disk survives a reboot."""
-
-    def __init__(self, number: int) -> None:
-        self.number = number
-        self.disk = PACKAGES / "disks" / str(number)
-        self.disk.mkdir()
-        self.boot()
-
-    def boot(self) -> None:
-        (self.disk / "pid").write_text("")
-        self.box = subprocess.Popen(
-            [HERE / "box", HERE / "install-host", "sleep", "infinity"],
-            stdin=subprocess.DEVNULL, start_new_session=True,
-            env={**os.environ, "BOX_DISK": str(self.disk), "BOX_SECONDS": "1800", "number": str(self.number),
-                 "network": f"/proc/{os.getpid()}/ns/net", "port": f"port{next(BRIDGE_PORTS)}"})
-        self.pid = wait_until("a booted host", lambda: (self.disk / "pid").read_text().strip(), 90)
-        self.run("systemctl start --no-block multi-user.target", user="root")
-
-    def stop(self) -> None:
-        if self.box.poll() is None:
-            os.killpg(self.box.pid, signal.SIGTERM)
-        self.box.wait(60)
-
-    def run(self, script: str, user: str = "deploy", status: int = 0) -> str:
-        done = subprocess.run(
-            ["nsenter", "-t", self.pid, "-a", "setpriv", f"--reuid={user}", f"--regid={user}", "--init-groups",
-             "--reset-env", "bash", "-ec", f"cd\n{script}"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, text=True, timeout=STEP_SECONDS, check=False)
-        if done.returncode != status:
-            raise RuntimeError(f"exit status {done.returncode} of\n{script}\n{done.stdout}")
-        return done.stdout
-
-
-def check_doctor(what: str, app: Host) -> None:
-    output = app.run(CHECK)
-    check(what, not re.search(r"(?m)^(CRITICAL|WARNING|ADVICE)", output), output)
+import children
+import resp
+from debian_host import PACKAGES, Host
+from debian_lab import SERVER_HOSTS, DebianLab, check
+from debian_runbooks import RUNBOOKS
+from pages import WALKTHROUGH
 
 
 def check_refusals(app: Host) -> None:
@@ -80,43 +27,45 @@ def check_refusals(app: Host) -> None:
         check(f"install refuses: {reason}", reason in output, output)
 
 
-def follow(first: Host, app: Host, is_cluster: bool) -> None:
-    shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), Path("/proc", app.pid, "root", "srv/deploy"))
-    app.run(PREPARE + (CLUSTER if is_cluster else SENTINEL) + INSTALL)
-    check_doctor("doctor finds nothing after the installation", app)
+def follow(lab: DebianLab) -> None:
+    shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), lab.app.path("/srv/deploy"))
+    generate = WALKTHROUGH.generate_cluster if lab.is_cluster else WALKTHROUGH.generate_sentinel
+    lab.app.run(WALKTHROUGH.prepare + generate + WALKTHROUGH.install)
+    lab.check_doctor("the installation")
 
-    with ThreadPoolExecutor() as pool:
-        counting = pool.submit(app.run, REBOOT)
-        first.box.wait(STEP_SECONDS)
-        first.boot()
-        output = counting.result()
+    # The page uses one shell, which still has this variable.
+    hosts = re.findall(r"(?m)^hosts=.*\n", WALKTHROUGH.prepare)[0]
+    output = lab.run_with_reboots(hosts + WALKTHROUGH.reboot, SERVER_HOSTS[:1])
     counts = re.findall(r"(?m)^\d+$", output)
     check("each write during the reboot ran once", counts == [str(count + 1) for count in range(300)], output)
-    journal = first.run("sudo journalctl --merge -t holdfast -o cat")
+    journal = lab.hosts[SERVER_HOSTS[0]].guard_log()
     check("the guard handed over", "Handed over" in journal, journal)
-    app.run((SPREAD if is_cluster else "") + SETTLE)
-    check_doctor("doctor finds nothing after the reboot", app)
-    check_refusals(app)
+    lab.spread_masters()
+    lab.app.run(WALKTHROUGH.settle)
+    lab.check_doctor("the reboot")
 
 
 def main(topology: str) -> None:
-    is_cluster = {"sentinel": False, "cluster": True}[topology]
+    children.exit_on_signals()
+    names = os.environ.get("RUNBOOKS", " ".join(RUNBOOKS)).split()
+    if topology not in ("sentinel", "cluster") or not set(names) <= set(RUNBOOKS):
+        sys.exit(f"usage: [RUNBOOKS='{' '.join(RUNBOOKS)}'] walkthrough [sentinel] [cluster]")
     print(f"The walkthrough: {topology}", flush=True)
-    subprocess.run(["ip", "link", "add", "bridge0", "up", "type", "bridge"], check=True)
-    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", PACKAGES / "disks"], check=True)
-    hosts = []
-    with contextlib.ExitStack() as stack:
-        try:
-            for number in range(1, 5):
-                hosts.append(Host(number))
-                stack.callback(hosts[-1].stop)
-                hosts[-1].run(PROVISION, user="root")
-            follow(hosts[0], hosts[3], is_cluster)
-        except (RuntimeError, subprocess.SubprocessError) as error:
-            print(f"FAIL  {error}", flush=True)
-            for host in hosts:
-                print(host.run("journalctl -n 30 -u 'redis*' -u holdfastd || true", "root"))
-            sys.exit(1)
+    lab = DebianLab(is_cluster=topology == "cluster")
+    try:
+        lab.start()
+        follow(lab)
+        for name in names:
+            RUNBOOKS[name](lab)
+        check_refusals(lab.app)
+    except (RuntimeError, OSError, resp.ErrorReply, subprocess.SubprocessError):
+        print(f"FAIL  {traceback.format_exc()}", flush=True)
+        for host in lab.hosts.values():
+            print(host.attempt("journalctl -n 60 -u 'redis*' -u holdfastd", "root")[1])
+        sys.exit(1)
+    finally:
+        lab.stop()
 
 
-main(sys.argv[1])
+if __name__ == "__main__":
+    main(sys.argv[1])
