@@ -15,12 +15,12 @@ from debian_runbooks import RUNBOOKS
 from pages import WALKTHROUGH
 
 
-def check_refusals(app: Host) -> None:
+def check_refusals(app: Host, server: str) -> None:
     for command, reason in [
             ("sudo deployment/app/install", "already configured"),
-            ("ssh 10.0.0.2 sudo 10.0.0.2/install", "already configured"),
-            ("sudo deployment/10.0.0.2/install", "Install its package first"),
-            ("sudo apt install -y redis-server redis-sentinel; sudo deployment/10.0.0.2/install", "for the host"),
+            (f"ssh {server} sudo {server}/install", "already configured"),
+            (f"sudo deployment/{server}/install", "Install its package first"),
+            (f"sudo apt install -y redis-server redis-sentinel; sudo deployment/{server}/install", "for the host"),
             ("holdfast generate 10.0.0.4 10.0.0.5 10.0.0.6 --output other; redis-cli SET k v\n"
              "sudo other/10.0.0.4/install", "has data")]:
         output = app.run(command, status=1)
@@ -57,7 +57,8 @@ def main(topology: str) -> None:
         follow(lab)
         for name in names:
             RUNBOOKS[name](lab)
-        check_refusals(lab.app)
+        # The runbooks replace the first server and one other.
+        check_refusals(lab.app, next(host for host in SERVER_HOSTS[1:] if host in lab.hosts))
     except (RuntimeError, OSError, resp.ErrorReply, subprocess.SubprocessError):
         print(f"FAIL  {traceback.format_exc()}", flush=True)
         for host in lab.hosts.values():
