@@ -311,7 +311,8 @@ let package = Package(
       ],
       swiftSettings: strict),
     .testTarget(
-      name: "DoctorTests", dependencies: ["Doctor", "TestSupport"], swiftSettings: strict),
+      name: "DoctorTests", dependencies: ["Doctor", "Failover", "TestSupport"],
+      swiftSettings: strict),
     .testTarget(
       name: "OperatorTests",
       dependencies: [
