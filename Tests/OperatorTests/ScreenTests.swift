@@ -201,7 +201,8 @@ struct ScreenTests {
       let text = StatusScreen().text(Self.status([("failovers", .array([failover]))]))
       return text.split(separator: " ").last.map { $0.trimmingPrefix("\n") }.map(String.init) ?? ""
     }
-    #expect(row("broken") == "all\n" && row("unknown") == "unknown\n" && row("behind") == "some\n")
+    #expect(row("broken") == "up to all\n")
+    #expect(row("unknown") == "unknown\n" && row("behind") == "some\n")
     #expect(row("continued") == "0\n" && row("unfenced") == "unknown\n")
     #expect(row("of a later daemon") == "unknown\n")
     #expect(row("continued", kind: "crash") == "known\n", "replicas may have lacked the last ones")

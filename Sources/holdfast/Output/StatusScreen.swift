@@ -318,7 +318,8 @@ struct StatusScreen {
     return switch failover.text("history") {
     // A crashed master may have acknowledged writes that no replica had.
     case "continued": failover.text("kind") == "crash" ? "\(count) known" : "\(count)"
-    case "broken": "all"
+    // A node that has loaded an append-only file keeps its data, but not its history.
+    case "broken": "up to all"
     case "behind": "some"
     case "restarted": "unsaved"
     default: count > 0 ? "\(count)+" : "unknown"
