@@ -199,13 +199,15 @@ struct ScreenTests {
         ("history", .text(history)), ("possibly-lost-writes", .integer(0)), ("kind", .text(kind)),
       ])
       let text = StatusScreen().text(Self.status([("failovers", .array([failover]))]))
-      return text.split(separator: " ").last.map { $0.trimmingPrefix("\n") }.map(String.init) ?? ""
+      let columns: [Substring] = text.split(separator: "  ")
+      return String((columns.last ?? "").drop { $0 == " " })
     }
     #expect(row("broken") == "up to all\n")
     #expect(row("unknown") == "unknown\n" && row("behind") == "some\n")
     #expect(row("continued") == "0\n" && row("unfenced") == "unknown\n")
     #expect(row("of a later daemon") == "unknown\n")
-    #expect(row("continued", kind: "crash") == "known\n", "replicas may have lacked the last ones")
+    #expect(
+      row("continued", kind: "crash") == "0 known\n", "replicas may have lacked the last ones")
   }
 
   @Test(arguments: ["continued", "behind", "unfenced", "broken", "unknown", "restarted"])
