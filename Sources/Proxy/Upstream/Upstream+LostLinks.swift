@@ -83,9 +83,18 @@ extension Upstream {
       if event == nil { pool.remove(link) }
     case .dedicated(let id):
       pool.remove(link)
+      if event == .closed { closeSpares() }
       if let client = clients[id] {
         dedicatedLinks.lose(of: client, link, stamp: wire?.envelope?.stamp)
       }
+    }
+  }
+
+  /// Whatever broke one connection has probably broken the spares, on which a request would use up
+  /// its retries. They are kept after a timeout, because `SCRIPT KILL` needs one.
+  private func closeSpares() {
+    for link in pool.all where link.purpose == .spare && link.state != .connecting {
+      closeLink(link, event: nil)
     }
   }
 

@@ -159,7 +159,6 @@ struct LinkPool {
     spareCount -= 1
     dedicated.add(1, to: DedicatedClaim(client))
     hasDedicated = true
-
   }
 
   mutating func takeBack(_ link: Link) {
