@@ -221,7 +221,7 @@ package struct DeploymentFacts: Sendable, Equatable {
   /// How many dedicated connections this host may open to one master.
   package var dedicatedMax = 0
   /// Whether writes are acknowledged only once replicas have them.
-  package var isDurabilityReplicated = false
+  package var isDurabilityReplicated: Bool { writeRule != .count(0) }
   /// `durability.exactlyOnce`.
   package var isExactlyOnce = false
   /// Which replicas must confirm a write.

@@ -54,8 +54,8 @@ package struct Recommendation {
     facts.hostLossMilliseconds =
       features.contains(.hostLoss)
       ? max(previous.hostLossMilliseconds, HostLossTiming.recommendedMilliseconds) : 0
-    facts.isDurabilityReplicated = features.contains(.durability)
-    if facts.isDurabilityReplicated { facts.writeRule = request.previous.replicatedWriteRule }
+    facts.writeRule =
+      features.contains(.durability) ? request.previous.replicatedWriteRule : .count(0)
     facts.isExactlyOnce = features.contains(.exactlyOnce)
 
     let timeoutWarning = Self.timeoutWarning(facts)

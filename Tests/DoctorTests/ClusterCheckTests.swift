@@ -32,7 +32,7 @@ struct ClusterCheckTests {
     #expect(findings { $0.usesFastFailover = false } == ["crashes-wait deployment"])
     #expect(findings { $0.hostLossMilliseconds = 0 } == ["host-loss-off deployment"])
     // Each shard has only one replica.
-    #expect(findings { $0.isDurabilityReplicated = false } == [])
+    #expect(findings { $0.writeRule = .count(0) } == [])
   }
 
   @Test func slotsAreChecked() {

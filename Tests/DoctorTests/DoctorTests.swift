@@ -192,7 +192,7 @@ struct DoctorTests {
     ("host-loss-off", .advice, { $0.hostLossMilliseconds = 0 }),
     (
       "min-replicas-zero", .advice,
-      { ($0.isDurabilityReplicated, $0.nodes[0].settings["min-replicas-to-write"]) = (false, "0") }
+      { ($0.writeRule, $0.nodes[0].settings["min-replicas-to-write"]) = (.count(0), "0") }
     ),
     ("min-replicas-too-many", .critical, { $0.nodes[0].settings["min-replicas-to-write"] = "3" }),
     ("min-replicas-too-many", .critical, { $0.nodes[0].info["min_slaves_good_slaves"] = "0" }),

@@ -94,7 +94,7 @@ struct FeatureTests {
   @Test func durabilityIsOfferedOnlyWithTwoEqualReplicas() {
     func isOffered(_ change: (inout DeploymentFacts) -> Void) -> Bool {
       findings {
-        $0.isDurabilityReplicated = false
+        $0.writeRule = .count(0)
         change(&$0)
       }.contains { $0.code == "durability-off" }
     }
@@ -108,7 +108,7 @@ struct FeatureTests {
   @Test func thePauseCountsOnlyFeaturesThatWork() throws {
     func pause(_ change: (inout DeploymentFacts) -> Void) -> [Int64?]? {
       var facts = DeploymentFacts.healthy
-      facts.isDurabilityReplicated = false
+      facts.writeRule = .count(0)
       change(&facts)
       return ExpectedPause(facts).map { [$0.crash, $0.lostHost, $0.hungProcess] }
     }
@@ -116,10 +116,10 @@ struct FeatureTests {
     #expect(pause { _ in } == [500, 1000, 7500])
     #expect(pause { $0.hostLossMilliseconds = 1500 } == [500, 1900, 7500])
     #expect(pause { $0.repointsReplicas = false } == [1500, 2000, 7500])
-    #expect(pause { $0.isDurabilityReplicated = true } == [700, 1200, 7500])
+    #expect(pause { $0.writeRule = .inSync(minReplicas: 1) } == [700, 1200, 7500])
     let unpaused = pause {
-      ($0.isDurabilityReplicated, $0.nodes[1].deniedPermissions) = (
-        true, [DeniedPermission(.clientPause, .command)]
+      ($0.writeRule, $0.nodes[1].deniedPermissions) = (
+        .inSync(minReplicas: 1), [DeniedPermission(.clientPause, .command)]
       )
     }
     #expect(unpaused == [1500, 2000, 7500])
@@ -146,7 +146,7 @@ struct FeatureTests {
 
   @Test func aPauseBeyondTheWaitIsMarked() {
     var facts = DeploymentFacts.healthy
-    facts.isDurabilityReplicated = false
+    facts.writeRule = .count(0)
     facts.sentinels[0].settings["down-after-milliseconds"] = "30000"
     let expected =
       "about 0.5 s for a crash, about 1 s for a lost host, and about 32.5 s (requests fail) for a "

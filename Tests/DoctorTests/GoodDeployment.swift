@@ -19,7 +19,7 @@ extension DeploymentFacts {
     facts.usesFastFailover = true
     facts.repointsReplicas = true
     facts.hostLossMilliseconds = 600
-    facts.isDurabilityReplicated = true
+    facts.writeRule = .inSync(minReplicas: 1)
     facts.isExactlyOnce = true
     facts.allowedNetworks = ["127.0.0.0/8", "10.0.0.0/8"]
     facts.sentinels = (1...3).map { index in

@@ -196,7 +196,7 @@ final class SentinelFuzz {
     var facts = DeploymentFacts()
     facts.masterName = random.chance(80) ? Self.master : nil
     facts.isAuthenticated = random.chance(50)
-    facts.isDurabilityReplicated = random.chance(50)
+    facts.writeRule = random.chance(50) ? .inSync(minReplicas: 1) : .count(0)
     facts.waitMilliseconds = random.pick([0, 15_000, 86_400_000])
     if random.chance(30) {
       facts.allowedNetworks = ["10.0.0.0/8", "x", "::/200", "any", "1.2.3.4/-1"]

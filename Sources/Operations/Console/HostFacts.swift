@@ -20,7 +20,6 @@ extension DeploymentFacts {
     repointsReplicas = settings.repointsReplicas
     hostLossMilliseconds = settings.hostLossMilliseconds
     isExactlyOnce = settings.durability.exactlyOnce
-    isDurabilityReplicated = settings.durability.mode == .replicated
     writeRule = settings.durability.writeRule
     isRedisEncrypted = settings.redis.tls.enabled
     isAuthenticated = settings.redis.passwordFile != nil
