@@ -16,54 +16,34 @@ enum CandidateSelection {
         -input.voters.count { $0.address?.host == request.replica.host }
       )
     }
-    var best: ForcedFailover?
-    var epoch: UInt64 = 0
-    var promotable: [(address: NodeAddress, node: NodeIdentity)] = []
-    var refusing: [ClusterMember] = []
-    var connectedIDs: Set<String> = []
-    for replica in input.replicas(of: shard) {
-      // A dead replica cannot win. One that is only silent may have the most data.
-      let isDead = replica.isFailed || probes.result(at: replica.address) == .failed(.refused)
-      if isDead, probes.identity(of: replica) == nil {
-        if !replica.isFailed { refusing.append(replica) }
-        continue
-      }
-      // The cluster never replaces a restarted master, so a loading replica must not block this.
-      if incident.cause == .restart, case .failed(let failure) = probes.result(at: replica.address),
-        failure.isLoading || input.now - incident.since > MasterRestart.checkMilliseconds
-      {
-        continue
-      }
-      let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
-      epoch = max(epoch, topology.currentEpoch)
-      for node in topology.table.nodes where node.isConnected { connectedIDs.insert(node.id) }
-      guard replica.allowsFailover else { continue }
-      promotable.append((target, identity))
-      guard identity.replicationID == master.replicationID,
-        identity.offset >= master.offset,
-        !isCoordinated || identity.isLinkedToMaster && !identity.hasDiskError
-      else { continue }
-      let request = ForcedFailover(
-        replica: target, master: address, masterID: shard.masterID,
-        currentEpoch: topology.currentEpoch, offset: identity.offset, isCoordinated: isCoordinated)
-      if best.map({ rank(request) > rank($0) }) ?? true { best = request }
-    }
-    if let known = incident.epoch, known != epoch { incident.epochChangedAt = input.now }
-    incident.epoch = epoch
+    let survey = try surveyReplicas(of: shard, incident, input, probes)
+    if let known = incident.epoch, known != survey.epoch { incident.epochChangedAt = input.now }
+    incident.epoch = survey.epoch
     // A replica that its siblings still reach is alive, and may have the most data.
-    if let replica = refusing.first(where: { connectedIDs.contains($0.id) }) {
+    if let replica = survey.refusing.first(where: { survey.connectedIDs.contains($0.id) }) {
       let name = replica.address?.description ?? replica.id
       throw ElectionObstacle("replica \(name) refuses connections only from this host")
     }
-    guard let best else {
+    let candidates = survey.promotable.compactMap { replica, node, epoch -> ForcedFailover? in
+      guard node.replicationID == master.replicationID, node.offset >= master.offset,
+        !isCoordinated || node.isLinkedToMaster && !node.hasDiskError
+      else { return nil }
+      return ForcedFailover(
+        replica: replica, master: address, masterID: shard.masterID, currentEpoch: epoch,
+        offset: node.offset, isCoordinated: isCoordinated)
+    }
+    guard let best = candidates.min(by: { rank($0) > rank($1) }) else {
       throw ElectionObstacle(
         "no replica that may be promoted has all of its data"
           + (isCoordinated ? " and can save to disk" : ""))
     }
-    guard best.currentEpoch == epoch else { throw ElectionObstacle("an election is in progress") }
+    guard best.currentEpoch == survey.epoch else {
+      throw ElectionObstacle("an election is in progress")
+    }
     // The cluster holds its own election only for a master that is gone.
     if incident.cause == .gone,
-      let rival = laggingRival(among: promotable, bestOffset: best.offset, master)
+      let rival = laggingRival(
+        among: survey.promotable.map { ($0.address, $0.node) }, bestOffset: best.offset, master)
     {
       throw ElectionObstacle(
         "replica \(rival) lags, and could be promoted if a forced election fails")
@@ -86,6 +66,45 @@ enum CandidateSelection {
       master.replicaCount >= rivals.count && master.replicas.allSatisfy(\.hasAcknowledged)
     let required = wereAllReplicating ? master.offset : bestOffset
     return rivals.first { $0.node.offset < required }?.address
+  }
+
+  private struct Survey {
+    var epoch: UInt64 = 0
+    var promotable: [(address: NodeAddress, node: NodeIdentity, epoch: UInt64)] = []
+    /// Replicas that refuse this host's connections, but are not marked as failed.
+    var refusing: [ClusterMember] = []
+    /// The nodes that any replica reaches on the cluster bus.
+    var connectedIDs: Set<String> = []
+  }
+
+  private static func surveyReplicas(
+    of shard: ShardTable.Shard, _ incident: ShardIncident, _ input: ClusterInput,
+    _ probes: ClusterProbes
+  ) throws(ElectionObstacle) -> Survey {
+    var survey = Survey()
+    for replica in input.replicas(of: shard) {
+      // A dead replica cannot win. One that is only silent may have the most data.
+      let isDead = replica.isFailed || probes.result(at: replica.address) == .failed(.refused)
+      if isDead, probes.identity(of: replica) == nil {
+        if !replica.isFailed { survey.refusing.append(replica) }
+        continue
+      }
+      // The cluster never replaces a restarted master, so a loading replica must not block this.
+      if incident.cause == .restart, case .failed(let failure) = probes.result(at: replica.address),
+        failure.isLoading || input.now - incident.since > MasterRestart.checkMilliseconds
+      {
+        continue
+      }
+      let (target, identity, topology) = try evidence(from: replica, shard, incident, input, probes)
+      survey.epoch = max(survey.epoch, topology.currentEpoch)
+      for node in topology.table.nodes where node.isConnected {
+        survey.connectedIDs.insert(node.id)
+      }
+      if replica.allowsFailover {
+        survey.promotable.append((target, identity, topology.currentEpoch))
+      }
+    }
+    return survey
   }
 
   /// A replica's recent report that it has lost this master.
