@@ -184,6 +184,8 @@ private final class OuterHandler: ChannelInboundHandler {
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
     if let error = error as? CertificateError {
       failure = .tlsFailed(error.description)
+    } else if case NIOSSLError.uncleanShutdown = error {
+      // A server that crashes sends no `close_notify`, which is not a TLS problem.
     } else if error is NIOSSLError || error is BoringSSLError || error is NIOSSLExtraError {
       failure = .tlsFailed(TLSFailure.text("\(error)"))
     }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import TestSupport
 import Testing
@@ -8,10 +9,11 @@ import Testing
 /// The rule: a fault that breaks all connections costs a request one retry, in whatever order the
 /// worker learns of them.
 @Suite struct DeadSpareTests {
-  @Test(arguments: [false, true]) func anUnsentTransactionSurvives(isCluster: Bool) {
+  @Test(arguments: [false, true], [LinkEvent.closed, .tlsFailed("bad record")])
+  func anUnsentTransactionSurvives(isCluster: Bool, event: LinkEvent) {
     let (rig, client) = makeRig(isCluster: isCluster, spares: 4)
     rig.push(client, "MULTI", "INCR {a}", "EXEC")
-    breakConnections(of: rig) { false }
+    breakConnections(of: rig, event) { false }
     #expect(client.replies() == ["+OK", "+QUEUED", "[:1]"])
   }
 
@@ -43,13 +45,15 @@ import Testing
   }
 
   /// Ends every connection, and reports the dedicated ones first, which is the worst order.
-  private func breakConnections(of rig: Rig, isFlushing: () -> Bool) {
+  private func breakConnections(of rig: Rig, _ event: LinkEvent = .closed, isFlushing: () -> Bool) {
     var broken = rig.sortedConnections
     for (_, connection) in broken { connection.end() }
     while !broken.isEmpty {
       if isFlushing() { rig.endIteration() }
-      let dedicated = broken.firstIndex { rig.worker.context.links[$0.0]?.assignment.claim != nil }
-      rig.drop(broken.remove(at: dedicated ?? 0).1)
+      let dedicated = broken.firstIndex {
+        if case .dedicated? = rig.worker.context.links[$0.0]?.purpose { true } else { false }
+      }
+      rig.drop(broken.remove(at: dedicated ?? 0).1, event: event)
     }
     rig.advance(500)
   }

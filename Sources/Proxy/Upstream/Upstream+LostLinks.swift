@@ -83,7 +83,7 @@ extension Upstream {
       if event == nil { pool.remove(link) }
     case .dedicated(let id):
       pool.remove(link)
-      if event == .closed { closeSpares() }
+      if let event, event != .timedOut { closeSpares() }
       if let client = clients[id] {
         dedicatedLinks.lose(of: client, link, stamp: wire?.envelope?.stamp)
       }
