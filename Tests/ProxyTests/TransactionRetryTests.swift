@@ -81,6 +81,19 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test(arguments: [("UNWATCH", "+OK", "[:1]"), ("GET a", "nil", "nil")])
+  func pipelinedCommandBeforeMultiCausesNoError(command: String, reply: String, result: String) {
+    let master = FakeMaster()
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    rig.send(client, "WATCH a")
+    rig.push(client, command, "MULTI", "INCR a", "EXEC")
+    rig.cut(master)
+    rig.advance(500)
+    #expect(client.replies() == [reply, "+OK", "+QUEUED", result])
+    rig.expectNothingHeld()
+  }
+
   @Test func watchedTransactionIsNotRetried() {
     let master = FakeMaster()
     let rig = Rig.serving(master)

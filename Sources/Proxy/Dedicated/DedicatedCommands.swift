@@ -120,6 +120,10 @@ struct DedicatedCommands: WorkerComponent {
     if let result = handleAfterBrokenWatch(client, reason) { return result }
     switch reason {
     case .transaction:
+      // A transaction cannot restart while an earlier command other than `WATCH` is unanswered.
+      let followsWatch =
+        client.order.outstanding == 1 && client.pinned.watch == .since(client.order.issued - 1)
+      guard client.order.isSettled || followsWatch else { return .wait(.settle) }
       let position = client.order.issued + 1
       return send(client, frame, .transactionBegin, on: link) { $0.began(at: position) }
     case .watch:

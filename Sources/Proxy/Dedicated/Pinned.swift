@@ -205,6 +205,7 @@ struct Pinned {
     transaction = .none
     watch = .none
     queuedCommands = nil
+    tries = 0
     rejected.multi = nil
     rejected.watch = nil
   }
