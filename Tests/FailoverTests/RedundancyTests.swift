@@ -48,6 +48,22 @@ struct RedundancyTests {
     #expect(risk(layout, .count(0)).contains("min-replicas-to-write (1)"))
   }
 
+  @Test func anExtraReplicaThatLagsIsARiskOnlyOnACluster() {
+    for var layout in [layout("abcd"), layout("abcd", "bca", "cab")] {
+      layout.shards[0].replicas[2].isInSync = false
+      #expect(risk(layout) == "")
+      layout.shards[0].replicas[2].isConnected = true
+      #expect(risk(layout).hasPrefix("a failover could promote d:4") == layout.isCluster)
+    }
+  }
+
+  @Test func anUnannouncedReplicaIsARiskForInSyncWrites() {
+    var layout = layout("abcd")
+    layout.hasUnannouncedReplica = true
+    #expect(risk(layout).contains("replica-announced no would stop writes"))
+    #expect(risk(layout, .count(1)) == "")
+  }
+
   @Test func settingsThatNeedEveryReplicaAreAtRisk() {
     for rule in [Redundancy.WriteRule.all, .count(2), .inSync(minReplicas: 2)] {
       #expect(risk(layout("abc"), rule).hasPrefix("losing a would stop writes"))

@@ -27,7 +27,7 @@ package enum Redundancy: Sendable, Equatable {
   ) {
     let risks =
       [layout.obstacle?.risk] + layout.shards.map { $0.risk(rule, host) } + [layout.voterRisk(host)]
-    if let risk = risks.compactMap({ $0 }).first {
+    if let risk = risks.compactMap({ $0 }).first ?? layout.inSyncRisk(rule) {
       self = risk
     } else if case .inSync(minReplicas: 1...) = rule {
       self = .protected
@@ -55,6 +55,24 @@ extension ServerLayout.Obstacle {
 }
 
 extension ServerLayout {
+  /// A replica that cannot safely leave the in-sync set, however many others are healthy.
+  fileprivate func inSyncRisk(_ rule: Redundancy.WriteRule) -> Redundancy? {
+    guard case .inSync = rule else { return nil }
+    if hasUnannouncedReplica {
+      return .atRisk(
+        reason: "losing the replica with replica-announced no would stop writes",
+        advice: "Set replica-announced yes on every replica.")
+    }
+    // Unlike Sentinel, a cluster does not always promote the replica with the most data.
+    let lagging = shards.flatMap(\.replicas).first {
+      $0.priority > 0 && $0.isConnected && !$0.isInSync
+    }
+    guard isCluster, let lagging else { return nil }
+    return .atRisk(
+      reason: "a failover could promote \(lagging.address), which lacks the latest writes",
+      advice: "Wait for it to catch up.")
+  }
+
   /// The master's host is not singled out, because replicated writes need the voters too.
   fileprivate func voterRisk(_ host: (NodeAddress) -> String) -> Redundancy? {
     let counts = Dictionary(grouping: voters.ready, by: host).mapValues(\.count)

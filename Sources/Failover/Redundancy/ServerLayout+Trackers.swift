@@ -22,6 +22,7 @@ extension ServerLayout {
       voters.unreachablePeers[announcedAddress(record)] = unreachable.map(announcedAddress)
     }
     self.init(isCluster: false, voters: voters, shards: [])
+    hasUnannouncedReplica = set.reachable.contains { $0.unannouncedCount > 0 }
     guard let master = input.generation else { return }
     let replicas = (lists.ofMaster ?? []).map { replica in
       let isHealthy = lists.bySentinel.allSatisfy { list in

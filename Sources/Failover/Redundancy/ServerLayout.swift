@@ -48,6 +48,8 @@ package struct ServerLayout: Sendable, Equatable {
   var voters: Voters
   package var shards: [Shard]
   var obstacle: Obstacle?
+  /// Whether a sentinel knows a replica with `replica-announced no`.
+  var hasUnannouncedReplica = false
 
   package init(isCluster: Bool, voters: Voters, shards: [Shard]) {
     (self.isCluster, self.voters, self.shards) = (isCluster, voters, shards)
