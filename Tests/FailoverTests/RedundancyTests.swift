@@ -60,8 +60,10 @@ struct RedundancyTests {
   @Test func anUnannouncedReplicaIsARiskForInSyncWrites() {
     var layout = layout("abcd")
     layout.hasUnannouncedReplica = true
-    #expect(risk(layout).contains("replica-announced no would stop writes"))
+    #expect(risk(layout).contains("`replica-announced no`, so writes stop"))
     #expect(risk(layout, .count(1)) == "")
+    layout.shards[0].replicas.removeLast(2)
+    #expect(risk(layout).contains("Restore it if it is down"))
   }
 
   @Test func settingsThatNeedEveryReplicaAreAtRisk() {

@@ -25,9 +25,10 @@ package enum Redundancy: Sendable, Equatable {
   package init(
     _ layout: ServerLayout, _ rule: WriteRule, host: (NodeAddress) -> String = Self.host(of:)
   ) {
-    let risks =
-      [layout.obstacle?.risk] + layout.shards.map { $0.risk(rule, host) } + [layout.voterRisk(host)]
-    if let risk = risks.compactMap({ $0 }).first ?? layout.inSyncRisk(rule) {
+    var risks = [layout.obstacle?.risk, layout.unannouncedRisk(rule)]
+    risks += layout.shards.map { $0.risk(rule, host) }
+    risks += [layout.voterRisk(host), layout.electionRisk(rule)]
+    if let risk = risks.compactMap({ $0 }).first {
       self = risk
     } else if case .inSync(minReplicas: 1...) = rule {
       self = .protected
@@ -55,22 +56,23 @@ extension ServerLayout.Obstacle {
 }
 
 extension ServerLayout {
-  /// A replica that cannot safely leave the in-sync set, however many others are healthy.
-  fileprivate func inSyncRisk(_ rule: Redundancy.WriteRule) -> Redundancy? {
-    guard case .inSync = rule else { return nil }
-    if hasUnannouncedReplica {
-      return .atRisk(
-        reason: "losing the replica with replica-announced no would stop writes",
-        advice: "Set replica-announced yes on every replica.")
-    }
-    // Unlike Sentinel, a cluster does not always promote the replica with the most data.
-    let lagging = shards.flatMap(\.replicas).first {
-      $0.priority > 0 && $0.isConnected && !$0.isInSync
-    }
-    guard isCluster, let lagging else { return nil }
+  /// An unannounced replica never leaves the in-sync set, and is invisible while it is down.
+  fileprivate func unannouncedRisk(_ rule: Redundancy.WriteRule) -> Redundancy? {
+    guard hasUnannouncedReplica, case .inSync = rule else { return nil }
     return .atRisk(
-      reason: "a failover could promote \(lagging.address), which lacks the latest writes",
-      advice: "Wait for it to catch up.")
+      reason: "a replica has `replica-announced no`, so writes stop whenever it is down",
+      advice: "Restore it if it is down, and set `replica-announced yes` on every replica.")
+  }
+
+  /// Unlike Sentinel, a cluster does not always promote the replica with the most data.
+  fileprivate func electionRisk(_ rule: Redundancy.WriteRule) -> Redundancy? {
+    guard isCluster, case .inSync = rule else { return nil }
+    return shards.flatMap(\.replicas).first { $0.priority > 0 && $0.isConnected && !$0.isInSync }
+      .map {
+        .atRisk(
+          reason: "a failover could promote \($0.address), which lacks the latest writes",
+          advice: "Wait for it to catch up.")
+      }
   }
 
   /// The master's host is not singled out, because replicated writes need the voters too.
