@@ -52,7 +52,7 @@ struct PreviousSettings: Sendable {
   func kept(for target: Target, _ request: SetupRequest) -> [Draft.Entry] {
     let hadFailover = !settings.sentinel.addresses.isEmpty || settings.cluster.isEnabled
     let removed = Feature.allCases.filter { feature in
-      feature.isOff(without: request.declined)
+      feature.isOff(without: request.declined) && isOn(feature) != false
         || hadFailover && !Feature.recommended(for: target.kind).contains(feature)
     }
     var keys = Self.connectionKeys + removed.flatMap(\.settings).map(\.key)

@@ -195,15 +195,17 @@ extension Feature {
       ? ""
       : " With failover.slowReads: fail, a read or script that may have hung the master gets "
         + "UNCERTAIN instead of a retry."
+    let silence: String =
+      previous.value(of: Feature.hostLoss.key) ?? "\(HostLossTiming.recommendedMilliseconds)"
     return switch self {
     case .fastFailover:
       "replaces a crashed master immediately. Cost: restarting the master causes a failover too."
     case .repointing:
       "connects the replicas to a new master sooner. Cost: Holdfast's Redis user may run REPLICAOF."
     case .hostLoss:
-      "replaces a master whose host is silent for "
-        + "\(HostLossTiming.recommendedMilliseconds) ms. Cost: a network outage or VM pause of "
-        + "that length causes a failover, and every app host needs this setting.\(slowReads)"
+      "replaces a master whose host is silent for \(silence) ms. Cost: a network outage or VM "
+        + "pause of that length causes a failover, and every app host needs this setting."
+        + slowReads
     case .durability:
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."

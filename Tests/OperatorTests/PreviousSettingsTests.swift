@@ -60,6 +60,16 @@ struct PreviousSettingsTests {
         "Removed durability.mode, which was replicated."))
   }
 
+  @Test func keepsAnExplicitOffValueOfADeclinedFeature() throws {
+    let folder = try TestDirectory()
+    let text = Self.servers + "durability: {mode: replicated, exactlyOnce: false}"
+    let previous = PreviousSettings(file: try folder.write("f.yaml", text))
+    var request = SetupRequest(addresses: ["a,b/m"])
+    request.declined = [.durability]
+    let kept = previous.kept(for: try Target(request), request).map(\.key)
+    #expect(kept == ["durability.exactlyOnce"])
+  }
+
   @Test(arguments: [
     ("redis: {username: ann}", "a,b/m", "Removed redis.username, which was ann."),
     ("redis: {database: 1}", "a,b/m/2", "Changed redis.database from 1 to 2."),
