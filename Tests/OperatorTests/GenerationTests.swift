@@ -68,7 +68,9 @@ struct GenerationTests {
     #expect(access("\(folder.path)/out", F_OK) != 0)
   }
 
-  @Test(arguments: ["", "10.0.0.2", "redis3", "10.0.0.3:6379", "0.0.0.0", "../x", "::3 ::4"])
+  @Test(arguments: [
+    "", "10.0.0.2", "redis3", "10.0.0.3:6379", "0.0.0.0", "127.0.0.1", "../x", "::3 ::4",
+  ])
   func requiresThreeDifferentIPAddresses(third: String) {
     #expect(throws: SetupError.self) {
       try Blueprint(hosts: ["10.0.0.1,10.0.0.2", third], isCluster: false, maxMemory: "1gb")

@@ -42,10 +42,14 @@ package struct Blueprint {
     guard hosts.count == 3, Set(hosts).count == 3 else {
       throw SetupError("Pass the addresses of three different hosts.")
     }
+    guard Set(hosts.map { NodeAddress.isLoopback(host: $0) }).count == 1 else {
+      throw SetupError(
+        "Other hosts cannot reach a loopback address. Pass that host's network address.")
+    }
     let size = maxMemory.lowercased()
     guard size.hasSuffix("mb") || size.hasSuffix("gb"), let count = UInt32(size.dropLast(2)),
       count > 0
-    else { throw SetupError("--maxmemory must be a size such as 512mb or 4gb.") }
+    else { throw SetupError("--maxmemory must be a whole number of mb or gb, such as 512mb.") }
     self.hosts = hosts
     self.isCluster = isCluster
     self.maxMemory = "\(count)\(size.suffix(2))"

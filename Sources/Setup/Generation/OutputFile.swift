@@ -13,8 +13,10 @@ struct OutputFile {
     var created: [String] = []
     func failure(_ path: String) -> SetupError {
       let reason = String(cString: strerror(errno))
+      let fix =
+        errno == ENOENT ? "Create its parent directory" : "Name a new directory with --output"
       for path in created.reversed() { remove(path) }
-      return SetupError("Cannot create \(path): \(reason). Name a new directory with --output.")
+      return SetupError("Cannot create \(path): \(reason). \(fix).")
     }
     for file in files {
       var path = directory
