@@ -10,6 +10,8 @@ struct ClusterCheckTests {
     var facts = DeploymentFacts.healthy
     let (master, replica) = (facts.nodes[0], facts.nodes[1])
     (facts.masterName, facts.sentinels, facts.cluster) = (nil, [], ClusterFacts())
+    // A shard with one replica has none to spare.
+    facts.writeRule = .inSync(minReplicas: 0)
     facts.nodes = (0..<6).map { index in
       var node = index < 3 ? master : replica
       (node.host, node.port) = ("10.0.1.\(index)", 7000 + index)
