@@ -8,7 +8,10 @@ import Testing
 
 /// The rule: a fault that breaks all connections costs a request one retry, in whatever order the
 /// worker learns of them.
-@Suite struct DeadSpareTests {
+@Suite final class DeadSpareTests {
+  /// A rig does not keep its cluster alive.
+  private var cluster: FakeCluster?
+
   @Test(arguments: [false, true], [LinkEvent.closed, .tlsFailed("bad record")])
   func anUnsentTransactionSurvives(isCluster: Bool, event: LinkEvent) {
     let (rig, client) = makeRig(isCluster: isCluster, spares: 4)
@@ -35,8 +38,8 @@ import Testing
   }
 
   private func makeRig(isCluster: Bool, spares: Int) -> (Rig, FakeClient) {
-    let rig =
-      isCluster ? FakeCluster { $0.sparesMax = spares }.rig : Rig.serving { $0.sparesMax = spares }
+    cluster = isCluster ? FakeCluster { $0.sparesMax = spares } : nil
+    let rig = cluster?.rig ?? Rig.serving { $0.sparesMax = spares }
     let client = rig.connect()
     // A shard gets its spares after its first transaction.
     rig.send(client, "MULTI", "GET {a}", "EXEC")
