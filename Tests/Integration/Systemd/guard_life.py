@@ -84,6 +84,15 @@ def check(lab):
     lab.wait_for_rejoin("before the crash")
     print("ok a killed master waits for its replacement")
 
+    lab.ask(PORT, "CONFIG", "SET", "rdb-key-save-delay", 60_000_000)
+    lab.ask(PORT, "CONFIG", "SET", "appendonly", "yes")
+    shell("systemctl stop --no-block redis-server")
+    log = Path(lab.ask(PORT, "CONFIG", "GET", "logfile")[1].decode() or "/dev/null")
+    wait_until("a refused shutdown", lambda: "Writing initial AOF" in journal() + log.read_text(), 45)
+    lab.ask(PORT, "CONFIG", "SET", "rdb-key-save-delay", 0, "appendonly", "no")
+    wait_until("the stop", lambda: shell("systemctl show -P ActiveState redis-server") == "inactive\n", 30)
+    print("ok a node that ignored the first SIGTERM stops")
+
     shell(f"rm /etc/redis/holdfast.yaml\n{OVERRIDE}systemctl restart redis-server")
     print("ok the override starts a node despite a missing configuration")
 
