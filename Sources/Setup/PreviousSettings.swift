@@ -40,6 +40,11 @@ struct PreviousSettings: Sendable {
   /// The file's value of a setting, which takes precedence over a feature's.
   func value(of key: String) -> String? { entries.first { $0.key == key }?.value }
 
+  /// The new file's limit if `init` turns host loss detection on.
+  var hostLossMilliseconds: Int64 {
+    max(settings.hostLossMilliseconds, HostLossTiming.recommendedMilliseconds)
+  }
+
   /// The new file's rule if `init` turns durability on.
   var replicatedWriteRule: Redundancy.WriteRule {
     var durability = settings.durability

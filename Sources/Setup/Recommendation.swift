@@ -47,15 +47,12 @@ package struct Recommendation {
     }
     guard surveyed.kind != .single else { return }
     var facts = surveyed
-    let previous = request.previous.settings
-    facts.waitMilliseconds = previous.gateway.proxy.waitMilliseconds
+    let previous = request.previous
+    facts.waitMilliseconds = previous.settings.gateway.proxy.waitMilliseconds
     facts.usesFastFailover = features.contains(.fastFailover)
     facts.repointsReplicas = features.contains(.repointing)
-    facts.hostLossMilliseconds =
-      features.contains(.hostLoss)
-      ? max(previous.hostLossMilliseconds, HostLossTiming.recommendedMilliseconds) : 0
-    facts.writeRule =
-      features.contains(.durability) ? request.previous.replicatedWriteRule : .count(0)
+    facts.hostLossMilliseconds = features.contains(.hostLoss) ? previous.hostLossMilliseconds : 0
+    facts.writeRule = features.contains(.durability) ? previous.replicatedWriteRule : .count(0)
     facts.isExactlyOnce = features.contains(.exactlyOnce)
 
     let timeoutWarning = Self.timeoutWarning(facts)
@@ -90,7 +87,7 @@ package struct Recommendation {
       return facts.syncingReplicas.isEmpty ? obstacle : "\(obstacle) while replicas are syncing"
     }
     if feature == .exactlyOnce {
-      if obstacle(to: .durability, facts) != nil { return "it needs in-sync durability" }
+      if let inherited = obstacle(to: .durability, facts) { return inherited }
       if facts.nodes.contains(where: { $0.info["redis_version"]?.hasPrefix("6.") == true }) {
         return "it needs Redis 7.0 or later"
       }
@@ -195,8 +192,7 @@ extension Feature {
       ? ""
       : " With failover.slowReads: fail, a read or script that may have hung the master gets "
         + "UNCERTAIN instead of a retry."
-    let silence: String =
-      previous.value(of: Feature.hostLoss.key) ?? "\(HostLossTiming.recommendedMilliseconds)"
+    let silence: Int64 = previous.hostLossMilliseconds
     return switch self {
     case .fastFailover:
       "replaces a crashed master immediately. Cost: restarting the master causes a failover too."
