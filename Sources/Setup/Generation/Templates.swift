@@ -294,6 +294,7 @@ enum Templates {
     ExecStartPre=/usr/bin/holdfast guard start /etc/redis/redis.conf --config /etc/redis/holdfast.yaml
     ExecStop=-/usr/bin/holdfast guard stop /etc/redis/redis.conf --config /etc/redis/holdfast.yaml
     # Redis ignores SIGTERM while it writes its append-only file after a full resync, and systemd sends only one.
+    # SIGCONT wakes a frozen node. The prefix "+" lifts Debian's sandbox, which forbids a shell.
     ExecStop=-+/usr/bin/timeout 1h sh -c 'while kill $$MAINPID && kill -CONT $$MAINPID; do sleep 0.5; done 2>/dev/null'
     # A former master waits for as long as a replica may have newer data.
     TimeoutStartSec=infinity
