@@ -25,11 +25,15 @@ import Testing
   }
 
   @Test(.longTier, arguments: modes) func afterRandomFaults(mode: Scenario.Mode) async {
-    for seed in TestRun.seeds(1...3, exploring: 30) {
+    var lossCount = 0
+    for seed in TestRun.seeds(1...10, exploring: 20) {
       await Task.yield()
       let scenario = Scenario(seed: seed, mode: mode)
-      #expect(lose(Int(seed % 3), in: scenario) ?? [] == [], "\(scenario)")
+      guard let damage = lose(Int(seed % 3), in: scenario) else { continue }
+      lossCount += 1
+      #expect(damage == [], "\(scenario)")
     }
+    #expect(lossCount > 0 || TestRun.seed != nil, "the status never allowed a loss")
   }
 
   @Test(.longTier, arguments: modes) func ignoringTheWarningStopsWrites(mode: Scenario.Mode) {
@@ -48,6 +52,8 @@ import Testing
       for _ in 0..<300 where !isLost {
         simulation.advance(within: 100) { false }
         isLost = ignoresStatus || simulation.isProtected
+        // After a failover, a cluster stays at risk until an operator follows the status' advice.
+        if !isLost { (simulation.deployment as? SimulatedShards)?.spreadMasters() }
       }
       guard isLost else { return }
       simulation.perform(

@@ -229,6 +229,13 @@ final class SimulatedShards: SimulatedDeployment {
     states[master].switchover = best(of: replicas).map { ($0, model.now) }
   }
 
+  /// One step of `holdfast switchover --spread`: returns a shard to its first master.
+  func spreadMasters() {
+    guard isSettled, migration == nil else { return }
+    guard let first = (0..<3).first(where: { nodes(of: $0).replicas.contains($0) }) else { return }
+    states[nodes(of: first).master].switchover = (first, model.now)
+  }
+
   func add(replica: Int, to master: Int) {
     let masterID = model[master].id
     (model[replica].isMaster, model[replica].masterID) = (false, masterID)
