@@ -100,7 +100,7 @@ FAILOVER = Section(Comparison({
 SHIPPED = Section(Comparison({
     **HOLDFAST,
     "redis-py with Sentinel and retries": Client("redis-py with retries"),
-}, ["switchover", "kill"], ["redis-py"], uses_examples=True).measure, markdown, draw)
+}, ["long freeze", "switchover", "kill"], ["redis-py"], uses_examples=True).measure, markdown, draw)
 
 CLUSTER_FAILOVER = Section(Comparison({
     **HOLDFAST,
