@@ -162,6 +162,22 @@ def adoption_markers(stock):
     stock.writes += [adoption(state) for state in ("expired", "live", "destroyed", "never-adopted")]
 
 
+def namespaces(stock):
+    """Two apps have the same users, so a key that lacks its namespace changes the other app's replies."""
+    for name in ("shop", "blog"):
+
+        def scoped(command, name=name):
+            is_scoped = command[0].startswith("SESSION.") and command[0] != "SESSION.HELP"
+            return ["SESSION.IN", name, *command] if is_scoped else command
+
+        app = Stock(lambda *command, scoped=scoped: stock.ask(*scoped(command)))
+        app.attached = stock.attached
+        for part in (users, _locks, _statistics, adoption_markers):
+            part(app)
+        stock.reads += map(scoped, app.reads)
+        stock.writes += map(scoped, app.writes)
+
+
 def everything(stock):
     if stock.offers("LOGOUTALL", "| *"):
         stock.create("ended by the global epoch")
@@ -207,8 +223,10 @@ SCENARIOS = {
     "plain": (users, ["sessions.idStorage=plain", "sessions.prefix=sh[o]p*:"]),
     "logouts": (logout_markers, []),
     "adoptions": (adoption_markers, []),
+    "namespaces": (namespaces, []),
     # The client that is handed over has selected a database.
     "cluster-full": (everything, [*TOMBSTONES, "cluster.databases=fold"]),
     "cluster-logouts": (logout_markers, ["sessions.prefix=shop:"]),
     "cluster-adoptions": (adoption_markers, ["sessions.prefix=shop:"]),
+    "cluster-namespaces": (namespaces, []),
 }
