@@ -51,7 +51,8 @@ package struct ExpectedPause: Equatable {
   /// Completes "a pause of".
   package var text: String {
     guard case .atRisk(let reason, let advice) = redundancy else { return estimates }
-    return "indefinite length, because \(reason). \(advice) After that, expect \(estimates)"
+    return "indefinite length if a host fails now, because \(reason). \(advice) "
+      + "After that, expect \(estimates)"
   }
 
   /// The line below doctor's findings, which already explain any risk.

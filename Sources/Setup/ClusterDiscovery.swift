@@ -49,14 +49,14 @@ struct ClusterDiscovery {
     var servers = Servers()
     for master in table.nodes where !master.slots.isEmpty {
       guard let address = master.address else { continue }
-      let replicas = nodes.filter { $0.masterID == master.id && !$0.isFailed }
+      let replicas = nodes.filter { $0.masterID == master.id }
       servers.shards.append((address, replicas.compactMap(\.address)))
     }
     guard !servers.shards.isEmpty else {
       throw SetupError(
         "The cluster has no hash slots assigned. Create it with 'redis-cli --cluster create'.")
     }
-    warnings += failures.map { "Node \($0)" }
+    warnings += failures.map(Discovery.warning)
     if target.addresses.count < min(3, table.nodes.count) {
       warnings.append(
         "You listed \(target.addresses.count) of \(table.nodes.count) nodes. The daemon discovers "

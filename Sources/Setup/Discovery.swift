@@ -125,6 +125,9 @@ struct Discovery {
     throw rejections.isEmpty ? failure : SetupError(rejections.joined(separator: "\n  "))
   }
 
+  /// The survey may meet the same failure. Equal texts let `init` print it once.
+  static func warning(aboutFailure text: String) -> String { "Cannot check \(text)" }
+
   private static func notASentinel(_ address: NodeAddress, mode: String?) -> SetupError {
     let text =
       mode == "cluster"
@@ -138,14 +141,23 @@ struct Discovery {
   private mutating func findSentinelServers() async throws(SetupError) -> Servers {
     let (master, listed) = try await findMaster()
     let replicas = try await check(master: master)
-    var servers = Servers(sentinels: listed, shards: [(master, replicas)])
-    if let first = listed.first, let name = target.master {
-      // The commands for the operator must cover the sentinels that were not listed, too.
-      let answer = try? await sentinels.ask([["SENTINEL", "SENTINELS", name]], at: first)
-      servers.sentinels += (answer?.replies.first?.elements ?? []).map { Fields($0) }
-        .compactMap { NodeAddress(host: $0.text("ip"), portText: $0.text("port")) }
+    // The advice must also cover sentinels that were not listed, and replicas that are down.
+    let peers = await instances("SENTINELS", at: listed.first).map(\.address)
+    let down = await instances("REPLICAS", at: listed.first).filter(\.flags.isDown).map(\.address)
+    return Servers(sentinels: listed + peers, shards: [(master, replicas + down)])
+  }
+
+  /// A sentinel's list of its peers or of the replicas; empty if it cannot be read.
+  private func instances(
+    _ subcommand: String, at sentinel: NodeAddress?
+  ) async -> [(address: NodeAddress, flags: InstanceFlags)] {
+    guard let sentinel, let name = target.master else { return [] }
+    let answer = try? await sentinels.ask([["SENTINEL", subcommand, name]], at: sentinel)
+    return (answer?.replies.first?.elements ?? []).map { Fields($0) }.compactMap { fields in
+      NodeAddress(host: fields.text("ip"), portText: fields.text("port")).map {
+        ($0, InstanceFlags.parse(fields.text("flags")))
+      }
     }
-    return servers
   }
 
   /// Returns the master, and the listed sentinels that monitor it.
@@ -171,7 +183,7 @@ struct Discovery {
     }
     for (address, text) in failures where !target.adoptMaster(address, among: names) {
       try target.checkUnreachable(address)
-      warnings.append("Sentinel \(text)")
+      warnings.append(Self.warning(aboutFailure: text))
     }
 
     let all = answers.flatMap(\.reports)

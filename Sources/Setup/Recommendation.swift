@@ -57,6 +57,12 @@ package struct Recommendation {
 
     let timeoutWarning = Self.timeoutWarning(facts)
     warnings = Self.serverWarnings(facts) + [timeoutWarning].compactMap { $0 }
+    let lacksDurability = wanted.contains(.durability) && !features.contains(.durability)
+    if lacksDurability, facts.nodes.contains(where: { $0.failure != nil }) {
+      warnings.append(
+        "Durability is off, so a failover can lose acknowledged writes. Repeat this command with "
+          + "--force once every node is up.")
+    }
     let preparation = ServerPreparation(
       facts, setsTimeout: timeoutWarning != nil, tls: usesTLS ? request.tls : nil,
       map: request.addressMap)
@@ -125,7 +131,7 @@ package struct Recommendation {
 
   private static func serverWarnings(_ facts: DeploymentFacts) -> [String] {
     let servers = facts.sentinels + facts.nodes
-    var warnings = servers.compactMap(\.failure).map { "Cannot check \($0)" }
+    var warnings = servers.compactMap(\.failure).map(Discovery.warning)
     if facts.cluster != nil, facts.nodes.allSatisfy({ $0.failure != nil }) {
       warnings.append("No node answers at the address that it announces. \(AddressMap.hint)")
     }

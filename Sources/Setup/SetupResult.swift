@@ -59,7 +59,7 @@ extension SetupRequest {
     }
     return SetupResult(
       path: absolutePath(output), backup: backup, listen: listen.map(absolutePath),
-      warnings: discovery.warnings + recommendation.warnings + sandboxWarnings
+      warnings: (discovery.warnings + recommendation.warnings).withoutDuplicates + sandboxWarnings
         + permissionWarnings(configuration: file.path)
         + previous.warnings(after: PreviousSettings(file: file.path)),
       recommendation: recommendation)

@@ -106,6 +106,39 @@ struct InitTests {
     }
   }
 
+  /// Checks the advice for a deployment in which these servers are down, including a replica.
+  private static func expectAdvice(about down: [Node], seeds: String) async throws {
+    let output = try await run([seeds], in: TestDirectory(), status: 0, "Durability is off")
+    for server in down {
+      #expect(output.ranges(of: "\(server.endpoint): connection refused").count == 1, "\(output)")
+    }
+  }
+
+  @Test("It names each server of a lost host once, and warns that durability is off")
+  func lostHost() async throws {
+    try await Topology.with(Self.options { $0.replicas = 2 }) { lab in
+      await lab.nodes[2].kill()
+      await lab.sentinels[2].kill()
+      try await eventually("a sentinel that has noticed the dead replica") {
+        try await lab.sentinels[0].query(["SENTINEL", "REPLICAS", lab.options.masterName]).elements?
+          .contains { $0.dictionary?["flags"]?.text?.contains("disconnected") == true } == true
+      }
+      try await Self.expectAdvice(about: [lab.nodes[2], lab.sentinels[2]], seeds: lab.sentinelList)
+    }
+  }
+
+  @Test("It also names a replica that a cluster has marked as failed")
+  func failedClusterReplica() async throws {
+    try await RedisCluster.with(RedisCluster.Options { $0.replicasPerMaster = 2 }) { cluster in
+      let (seed, replica) = (cluster.nodes[0], cluster.nodes[8])
+      await replica.kill()
+      try await eventually("a failed replica") {
+        try await seed.query(["CLUSTER", "NODES"]).text?.contains("slave,fail ") == true
+      }
+      try await Self.expectAdvice(about: [replica], seeds: "\(seed.endpoint)")
+    }
+  }
+
   @Test("Passwords and TLS work, and no password is written or printed")
   func passwordsAndTLS() async throws {
     let folder = try TestDirectory()

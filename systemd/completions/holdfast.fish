@@ -190,7 +190,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" master' -l 'master' -d 'The master\'s name, if the sentinels monitor several.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" output' -l 'output' -d 'The file to write.' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" listen' -l 'listen' -d 'The socket for apps, if you run the daemon without systemd.' -rF
-complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" force' -l 'force' -d 'Update an existing configuration. Its other settings and a backup are kept.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" force' -l 'force' -d 'Update an existing file, with a backup. Repeat its login and TLS options.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-fast-failover' -l 'no-fast-failover' -d 'Leave crashes to the servers\' timeout. Implies --no-host-loss.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-repoint-replicas' -l 'no-repoint-replicas' -d 'Leave it to Sentinel to point replicas at a new master.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-host-loss' -l 'no-host-loss' -d 'Leave a lost host to the servers\' timeout.'

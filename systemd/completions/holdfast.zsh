@@ -114,7 +114,7 @@ _holdfast_init() {
         '--master[The master'\''s name, if the sentinels monitor several.]:name:'
         '--output[The file to write.]:path:_files'
         '--listen[The socket for apps, if you run the daemon without systemd.]:path:_files'
-        '--force[Update an existing configuration. Its other settings and a backup are kept.]'
+        '--force[Update an existing file, with a backup. Repeat its login and TLS options.]'
         '--no-fast-failover[Leave crashes to the servers'\'' timeout. Implies --no-host-loss.]'
         '--no-repoint-replicas[Leave it to Sentinel to point replicas at a new master.]'
         '--no-host-loss[Leave a lost host to the servers'\'' timeout.]'

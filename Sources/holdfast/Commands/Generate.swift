@@ -41,7 +41,7 @@ struct Generate: ParsableCommand {
       Next steps (see guides/walkthrough.md in the manual):
         1. On each server, install \(packages) and holdfast. Copy its subdirectory there, and run:
       \(blueprint.hosts.map { "       sudo \($0)/install" }.joined(separator: "\n"))
-        2. On each app host, install holdfast. Copy the remaining subdirectory there, and run:
+        2. On each app host, install holdfast. Copy \(Blueprint.appDirectory)/ there, and run:
              sudo \(Blueprint.appDirectory)/install
              sudo holdfast doctor
 

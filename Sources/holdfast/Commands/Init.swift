@@ -87,7 +87,7 @@ struct Init: AsyncParsableCommand {
       "The socket for apps, if you run the daemon without systemd.", valueName: "path"),
     completion: .file())
   var listen: String?
-  @Flag(help: "Update an existing configuration. Its other settings and a backup are kept.")
+  @Flag(help: "Update an existing file, with a backup. Repeat its login and TLS options.")
   var force = false
   @OptionGroup(title: "Features") var features: Features
   @OptionGroup(title: "Authentication") var logins: Logins
