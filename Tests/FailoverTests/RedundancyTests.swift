@@ -150,6 +150,16 @@ struct RedundancyTests {
     #expect(risk(layout).contains("Restore b:2 and c:3"))
   }
 
+  @Test(arguments: [(true, "Wait ten seconds"), (false, "Add a promotable replica")])
+  func unlistedReplicasAreNotReportedAsMissing(hasReplica: Bool, advice: String) throws {
+    var master = NodeIdentity(role: "master", runID: "run-a")
+    master.replicas = hasReplica ? [ConnectedReplica(address: TrackerDriver.b, offset: 1)] : []
+    var driver = TrackerDriver()
+    driver.nodes[TrackerDriver.a] = .says(master)
+    driver.pollAll(names: TrackerDriver.a)
+    #expect(risk(try #require(driver.tracker.status.layout)).contains(advice))
+  }
+
   /// Sentinels 2 and 3 list each other with these flags; nil omits the peer.
   private func riskAfterPoll(_ driver: inout TrackerDriver, flags: InstanceFlags?) -> String? {
     for number in 2...3 {

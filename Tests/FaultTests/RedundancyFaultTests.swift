@@ -33,6 +33,8 @@ import Testing
       await lab.nodes.first { $0 !== lab.initialMaster }?.kill()
       try await expect("status", daemon, exits: 0, saying: "minReplicas (1) Fix Restore")
       try await expect("status --wait-redundant 1", daemon, exits: 1, saying: "AT RISK losing")
+      try await expect(
+        "status --brief --wait-redundant 0", daemon, exits: 1, saying: "hosts running. Restore")
       try await expect("doctor", daemon, saying: "ADVICE deployment: at risk: losing")
     }
   }

@@ -51,6 +51,10 @@ extension ServerLayout.Obstacle {
       .atRisk(
         reason: "a failover during the current slot migration could lose keys",
         advice: "Finish the migration.")
+    case .unlistedReplicas:
+      .atRisk(
+        reason: "no sentinel has reported the master's replicas yet",
+        advice: "Wait ten seconds. If this persists, check the sentinels.")
     }
   }
 }

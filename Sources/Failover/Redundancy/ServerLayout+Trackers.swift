@@ -37,6 +37,9 @@ extension ServerLayout {
         isConnected: !replica.flags.isDown && !isLost)
     }
     shards = [Shard(master.address, master.lastIdentity, replicas, settled)]
+    if replicas.isEmpty, !hasUnannouncedReplica, !master.lastIdentity.replicas.isEmpty {
+      obstacle = .unlistedReplicas
+    }
   }
 
   init(_ tracker: ClusterTracker, _ status: ClusterStatus) {

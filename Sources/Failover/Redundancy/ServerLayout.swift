@@ -42,7 +42,7 @@ package struct ServerLayout: Sendable, Equatable {
   }
 
   /// A state in which no placement of the servers is safe.
-  enum Obstacle: Sendable { case notServing, slotMigration }
+  enum Obstacle: Sendable { case notServing, slotMigration, unlistedReplicas }
 
   let isCluster: Bool
   var voters: Voters

@@ -39,6 +39,10 @@ struct Status: ParsableCommand {
     guard verdict != .unsupported else {
       throw Failure("--wait-redundant needs Sentinel or a cluster, and holdfastd 1.1.0 or later.")
     }
+    if verdict == .timedOut {
+      let advice = StatusScreen.fixForRisk(Fields(reply)).map { " \($0)" } ?? ""
+      warn("Timed out after \(seconds) s, so keep the other hosts running.\(advice)")
+    }
     try report(reply)
     if verdict != .redundant { throw ExitCode.failure }
   }

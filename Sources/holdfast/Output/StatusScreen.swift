@@ -176,10 +176,15 @@ struct StatusScreen {
         "holdfastd \(status.text("version"))\(commit), pid \(status.text("pid")), up \(uptime)")
   }
 
+  static func fixForRisk(_ status: Fields) -> String? {
+    let report = Fields(status["redundancy"])
+    return report.text("state") == "at-risk" ? report.text("advice") : nil
+  }
+
   /// Daemons before 1.1.0 report only `risk`.
   private func redundancy(_ status: Fields) -> String {
     let report = Fields(status["redundancy"])
-    let fix = report.text("state") == "at-risk" ? drawing.field("Fix", report.text("advice")) : ""
+    let fix = Self.fixForRisk(status).map { drawing.field("Fix", $0) } ?? ""
     guard let risk = Self.risk(status) else {
       let text = "\(report.text("state")): \(report.text("reason"))"
       return status.isNull("redundancy") ? "" : drawing.field("Redundancy", text)
