@@ -10,6 +10,10 @@ import Testing
   private static let modes: [Scenario.Mode] = [.sentinel, .cluster]
   private static let events: [Scenario.Event] =
     TestRun.isLong ? Scenario.Event.allCases : [.replicaRestart]
+  /// A node stays down after these events, so the status must not allow another loss.
+  private static let permanentLosses: [Scenario.Event] = [
+    .crash, .hostLoss, .stop, .stopWithSlowSave, .failoverThenStop, .crashDuringLag,
+  ]
   /// The daemon probes each master once a second.
   private static let detectionMilliseconds: Int64 = 1500
 
@@ -20,7 +24,7 @@ import Testing
       await Task.yield()
       let damage = lose(host, in: Scenario(event, mode: mode))
       #expect(damage ?? [] == [], "host \(host)")
-      if event == .replicaRestart { #expect(damage != nil, "the status never recovered") }
+      #expect((damage == nil) == Self.permanentLosses.contains(event), "host \(host)")
     }
   }
 
@@ -52,7 +56,7 @@ import Testing
       for _ in 0..<300 where !isLost {
         simulation.advance(within: 100) { false }
         isLost = ignoresStatus || simulation.isProtected
-        // After a failover, a cluster stays at risk until an operator follows the status' advice.
+        // After a failover, a cluster stays at risk until an operator spreads its masters.
         if !isLost { (simulation.deployment as? SimulatedShards)?.spreadMasters() }
       }
       guard isLost else { return }
