@@ -162,20 +162,31 @@ def adoption_markers(stock):
     stock.writes += [adoption(state) for state in ("expired", "live", "destroyed", "never-adopted")]
 
 
+def _scoped(selector, *command):
+    is_scoped = command[0].startswith("SESSION.") and command[0] != "SESSION.HELP"
+    return ["SESSION.IN", selector, *command] if is_scoped else list(command)
+
+
 def namespaces(stock):
     """Two apps have the same users, so a key that lacks its namespace changes the other app's replies."""
-    for name in ("shop", "blog"):
-
-        def scoped(command, name=name):
-            is_scoped = command[0].startswith("SESSION.") and command[0] != "SESSION.HELP"
-            return ["SESSION.IN", name, *command] if is_scoped else command
-
-        app = Stock(lambda *command, scoped=scoped: stock.ask(*scoped(command)))
+    unnamed = {name: stock.create("adopted", "USER", "una") for name in ("shop", "blog")}
+    switch = int(time.time()) + 1
+    wait_until("the switch to the names", lambda: time.time() > switch + 0.1)
+    stock.create("escaped", "USER", "__holdfast__:shop:ann")
+    stock.watch_user("__holdfast__:shop:ann")
+    last_reads = []
+    for name, session in unnamed.items():
+        app = Stock(lambda *command, name=name: stock.ask(*_scoped(name, *command)))
         app.attached = stock.attached
-        for part in (users, _locks, _statistics, adoption_markers):
+        stock.ask(*_scoped(f"{name}@{switch}", "SESSION.GET", app.watch(session)))
+        app.attach("una", f"fw:{name}")
+        app.watch_user("una")
+        for part in (users, _locks, _statistics, adoption_markers, logout_markers):
             part(app)
-        stock.reads += map(scoped, app.reads)
-        stock.writes += map(scoped, app.writes)
+        stock.reads += [_scoped(name, *command) for command in app.reads]
+        stock.writes += [_scoped(name, *command) for command in app.writes]
+        last_reads += [_scoped(name, "SESSION.GET", each) for each in app.sessions]
+    stock.writes += [["SESSION.LOGOUTALL", "*"], *last_reads]
 
 
 def everything(stock):
@@ -197,18 +208,24 @@ def encrypted(stock):
 
 def revocations(stock):
     """Creates sessions and a key to revoke. Returns them, and the commands that revoke them."""
-    options = ([], [], ["USER", "pia"], ["USER", "pat"])
+    options = ([], [], ["USER", "pia"], ["USER", "pat"], ["USER", "ned"])
     sessions = [stock.ask("SESSION.CREATE", "revoked", *each)["id"] for each in options]
     key = stock.attach("pat", "fw:revoked")
     # A release without EXCEPT KEY does not record the spared session in its state file.
     spared = ["EXCEPT", stock.create("spared", "USER", "pat")] if stock.offers("LOGOUTALL", "KEY key") else []
+    named_key = "fw:revoked-in-shop"
+    stock.ask("SET", named_key, "framework data", "EX", 3600)
+    stock.ask(*_scoped("shop", "SESSION.ATTACH", "nan", named_key))
     commands = [
         ["SESSION.DESTROY", sessions[0]],
         ["SESSION.REGENERATE", sessions[1], "USER", "pam"],
         ["SESSION.KILL", "pia", *stock.handles("pia")],
         ["SESSION.LOGOUTALL", "pat", *spared],
+        _scoped("shop", "SESSION.LOGOUTALL", "nan"),
+        # Before an app's switch to its name, the state file also records the user's future name.
+        _scoped(f"blog@{int(time.time()) + 3600}", "SESSION.LOGOUTALL", "ned"),
     ]
-    return {"sessions": sessions, "keys": [key]}, commands
+    return {"sessions": sessions, "keys": [key, named_key]}, commands
 
 
 def needs_cluster(scenario):
