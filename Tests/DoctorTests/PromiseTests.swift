@@ -12,8 +12,9 @@ struct PromiseTests {
     #expect(ExpectedPause(facts)?.text.hasPrefix("about 0.7 s") == true)
     facts.nodes[2].failure = "connection refused"
     let text = ExpectedPause(facts)?.text ?? ""
-    #expect(text.hasPrefix("indefinite length if a host fails now"))
-    #expect(text.contains("because losing 10.0.0.1 would stop writes"))
+    #expect(
+      text.hasPrefix(
+        "indefinite length if a host fails now, because losing 10.0.0.1 would stop writes"))
     #expect(text.contains("Restore 10.0.0.3:6379"))
   }
 

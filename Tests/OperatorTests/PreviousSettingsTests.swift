@@ -60,18 +60,6 @@ struct PreviousSettingsTests {
         "Removed durability.mode, which was replicated."))
   }
 
-  @Test func namesMissingReplicasWhenExactlyOnceStaysOn() throws {
-    let folder = try TestDirectory()
-    let text = Self.servers + "durability: {mode: replicated, replicas: in-sync, exactlyOnce: true}"
-    var request = SetupRequest(addresses: ["a,b/m"])
-    request.previous = PreviousSettings(file: try folder.write("f.yaml", text))
-    var facts = DeploymentFacts()
-    facts.masterName = "m"
-    let choices = Recommendation(facts, request: request, usesTLS: false).choices
-    let choice = try #require(choices.first { $0.feature == .exactlyOnce })
-    #expect(choice.isOn && choice.text.contains("two connected replicas"))
-  }
-
   @Test func keepsAnExplicitOffValueOfADeclinedFeature() throws {
     let folder = try TestDirectory()
     let text = Self.servers + "durability: {mode: replicated, exactlyOnce: false}"

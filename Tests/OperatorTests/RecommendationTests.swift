@@ -127,6 +127,14 @@ struct RecommendationTests {
     #expect(result.pause?.contains("indefinite length") == isAtRisk)
   }
 
+  @Test func namesMissingReplicasWhenExactlyOnceStaysOn() throws {
+    let previous = try previousFile(
+      "durability: {mode: replicated, replicas: in-sync, exactlyOnce: true}")
+    let result = recommend(previous: previous) { $0.nodes[2].failure = "refused" }
+    #expect(result.features.contains(.exactlyOnce))
+    #expect(summary(of: .exactlyOnce, result).contains("two connected replicas"))
+  }
+
   @Test func mentionsSlowReadsUnlessTheFileKeepsRetryingThem() throws {
     #expect(summary(of: .hostLoss, recommend()).contains("failover.slowReads: fail"))
     let previous = try previousFile("failover: {slowReads: retry}")

@@ -30,7 +30,7 @@ import Testing
 
   @Test(.longTier, arguments: modes) func afterRandomFaults(mode: Scenario.Mode) async {
     var lossCount = 0
-    for seed in TestRun.seeds(1...10, exploring: 20) {
+    for seed in TestRun.seeds(1...10, exploring: 30) {
       await Task.yield()
       let scenario = Scenario(seed: seed, mode: mode)
       guard let damage = lose(Int(seed % 3), in: scenario) else { continue }
