@@ -137,8 +137,9 @@ private let bob = ClientID(slot: 1, serial: 1)
   @Test func laterWritesInOtherQueuesPreventRetry() {
     var behind: [ClientID: WritesBehind] = [:]
     let once = command(.once, write: true, keys: [1])
-    #expect(Replay.verdicts([once], policy: .standard, behind: &behind) == [.uncertain])
+    #expect(
+      Replay.verdicts([once], policy: .standard, behind: &behind) == [.uncertain(.mayHaveRun)])
     let set = command(.absolute, write: true, keys: [1])
-    #expect(Replay.verdicts([set], policy: .standard, behind: &behind) == [.uncertain])
+    #expect(Replay.verdicts([set], policy: .standard, behind: &behind) == [.uncertain(.superseded)])
   }
 }

@@ -257,5 +257,5 @@ struct CommandReader {
 struct LostCommand {
   let due: DueReply
   let bytes: [UInt8]
-  let facts: Unanswered
+  var facts: Unanswered
 }

@@ -31,8 +31,7 @@ extension DedicatedLinks {
       return context.reconsider(client)
     }
     if link.staleConnections.areIdentified,
-      restartTransaction(
-        of: client, lost: entries, stamp, silentMilliseconds: now - link.progressMilliseconds)
+      restartTransaction(of: client, lost: entries, stamp, SlowReads(context: context, link: link))
     {
       killStaleConnection(link, of: client)
     } else {

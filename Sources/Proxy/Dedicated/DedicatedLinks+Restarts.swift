@@ -32,7 +32,7 @@ extension DedicatedLinks {
   /// Restarts a transaction from its ``QueuedCommands``, which also works if the client has some of
   /// its replies. Returns false if it cannot be restarted.
   func restartTransaction(
-    of client: Client, lost queue: InFlightQueue, _ stamp: Stamp?, silentMilliseconds: Int64
+    of client: Client, lost queue: InFlightQueue, _ stamp: Stamp?, _ slowReads: SlowReads
   ) -> Bool {
     let lost = upstream.lostCommands(queue).filter(\.due.kind.hasPosition)
     let opening = lost.prefix {
@@ -51,16 +51,10 @@ extension DedicatedLinks {
       client.cluster?.transaction == nil, let commands = client.pinned.queuedCommands,
       exec == nil || now < context.deadline(of: client, position)
     else { return false }
-    // A script that has blocked this master would block the next one too.
-    if exec?.facts.wasSent == true, !configuration.retriesSlowReads,
-      silentMilliseconds >= SlowReads.hangMilliseconds,
-      commands.all.contains(where: reader.isScript)
-    {
-      return false
-    }
+    if exec?.facts.wasSent == true, slowReads.suspectsScript(among: commands.all) { return false }
     if let exec, exec.facts.wasSent, client.pinned.isWriting {
       guard commands.hasAll(before: exec.due.position),
-        stamp != nil || !isWatched && isRepeatable(commands, of: client)
+        mayRecover(commands, of: client, stamp, isWatched: isWatched)
       else { return false }
       commands.attempt = WriteAttempt(stamp: stamp)
       client.deferred.noteDedicatedAttempts(before: client.order.issued)
@@ -77,7 +71,7 @@ extension DedicatedLinks {
     guard let commands = item.transaction, item.due.isSeen, client.order.outstanding == 1,
       item.due.position + 1 == client.order.issued,
       client.pinned.isUntouched, client.block == .settle || client.block == nil,
-      item.stamp != nil || !commands.wasWatched && isRepeatable(commands, of: client)
+      mayRecover(commands, of: client, item.stamp, isWatched: commands.wasWatched)
     else { return false }
     commands.attempt = item.attempt
     client.deferred.noteDedicatedAttempts(before: client.order.issued)
@@ -86,8 +80,19 @@ extension DedicatedLinks {
     return true
   }
 
-  func isRepeatable(_ commands: QueuedCommands, of client: Client) -> Bool {
-    doAllRepeat(commands.all.map { upstream.retryFacts($0, of: client.id, 0, .client) })
+  private func mayRecover(
+    _ commands: QueuedCommands, of client: Client, _ stamp: Stamp?, isWatched: Bool
+  ) -> Bool {
+    let evidence = RecoveryEvidence(finding: stamp == nil ? .unknown : nil)
+    return verdict(on: commands, of: client, evidence, isWatched: isWatched)
+      != .uncertain(.mayHaveRun)
+  }
+
+  func verdict(
+    on commands: QueuedCommands, of client: Client, _ evidence: RecoveryEvidence, isWatched: Bool
+  ) -> RecoveryVerdict {
+    let facts = commands.all.map { upstream.retryFacts($0, of: client.id, 0, .client) }
+    return evidence.recoveryVerdict(isRepeatable: !isWatched && doAllRepeat(facts))
   }
 }
 
@@ -105,21 +110,24 @@ extension DedicatedCommands {
     guard client.order.isSettled else { return .wait(.settle) }
     let upstream = route(client)
     let isWatched = client.pinned.rejected.watch != nil
+    var evidence = RecoveryEvidence(
+      finding: nil, reply: attempt.reply, publishes: commands.all.contains(where: reader.publishes))
     // A null reply makes the app repeat the transaction, which a rollback could bring back.
-    var finding =
-      isWatched && upstream.view.isProvisional ? nil : upstream.stamps.finding(of: attempt)
-    if finding == nil, !upstream.view.isHopeless, !context.hasTimedOut(client) {
-      return .wait(.master)
+    if !isWatched || !upstream.view.isProvisional {
+      evidence.finding = upstream.stamps.finding(of: attempt)
+    }
+    if evidence.finding == nil, upstream.view.isHopeless || context.hasTimedOut(client) {
+      evidence.finding = .unknown
     }
     // The app's own retry could be redirected to a shard that has imported the first attempt.
-    if isWatched, finding == .absent, configuration.cluster != nil { finding = .unknown }
-    switch attempt.verdict(
-      finding ?? .unknown, publishes: commands.all.contains(where: reader.publishes))
+    if isWatched, evidence.finding == .absent, configuration.cluster != nil {
+      evidence.finding = .unknown
+    }
+    switch upstream.dedicatedLinks.verdict(on: commands, of: client, evidence, isWatched: isWatched)
     {
     case .resend: return nil
-    case .unresolved where !isWatched && upstream.dedicatedLinks.isRepeatable(commands, of: client):
-      return nil
-    case .unresolved:
+    case .awaitLookup: return .wait(.master)
+    case .uncertain:
       upstream.meter.judgedWrite(isResolved: false)
       endRestarted(client) { upstream.answerUnresolved(client, $0, after: attempt) }
       return .done

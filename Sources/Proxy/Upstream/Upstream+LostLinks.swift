@@ -118,13 +118,16 @@ extension Upstream {
   private func resolveUnanswered(_ link: Link, _ wire: Envelopes.Wire?, suspicion: Int) {
     guard !link.queue.isEmpty else { return }
     let isBegun = link.queue.sentOffset > link.queue.firstOffset
-    let lost = lostCommands(link.queue)
+    var lost = lostCommands(link.queue)
+    let slowReads = SlowReads(context: context, link: link)
     let inDoubt = recordAttempts(lost, link, wire)
-    link.queue.removeAll()
-    var judged = retries.judgeLost(lost.filter { !inDoubt.contains($0.due.client) }, on: link)[...]
-    let verdicts: [Verdict] = lost.map {
-      inDoubt.contains($0.due.client) ? .resend : judged.popFirst() ?? .uncertain
+    for index in lost.indices {
+      lost[index].facts.evidence = RecoveryEvidence(
+        finding: inDoubt.contains(lost[index].due.client) ? nil : .unknown,
+        isSuspectedOfHang: slowReads.suspects(read: lost[index], oldest: lost[0]))
     }
+    link.queue.removeAll()
+    let verdicts = retries.judgeLost(lost, on: link)
     let isSuspect = suspicion > 0 && isBegun
     if isSuspect { link.isolatedGeneration = link.generation }
     let breaker = isSuspect ? breaker(among: lost, link, suspicion) : nil
@@ -144,20 +147,14 @@ extension Upstream {
         answerUncertain(client, command.due, ErrorReply.breaksConnection)
         continue
       }
-      if !configuration.retriesSlowReads,
-        SlowReads.isSuspect(
-          command, reader, oldest: lost[0], silentMilliseconds: now - link.progressMilliseconds)
-      {
-        answerUncertain(client, command.due, ErrorReply.slowRead)
-        continue
-      }
       switch verdict {
-      case .resend:
+      case .resend, .awaitLookup, .keep:
         // It does not matter whether a read was executed.
         let isUnknown = command.facts.wasSent && command.facts.replay != .read
         retries.deferCommand(
           command.due, command.bytes, command.facts, of: client, on: link, isUnknown: isUnknown,
           isReplyLost: command.facts.wasSent, retryMilliseconds: now)
+      case .uncertain(.suspectedOfHang): answerUncertain(client, command.due, ErrorReply.slowRead)
       case .uncertain: answerUncertain(client, command.due)
       }
     }
@@ -167,12 +164,9 @@ extension Upstream {
   private func recordAttempts(_ lost: [LostCommand], _ link: Link, _ wire: Envelopes.Wire?)
     -> Set<ClientID>
   {
-    let silence = now - link.progressMilliseconds
+    let slowReads = SlowReads(context: context, link: link)
     let stamps: [Stamp?] = zip(lost, link.queue.answeredCount...).map { command, number in
-      // A script that has blocked this master would block the next one too.
-      let isSuspect =
-        !configuration.retriesSlowReads && reader.isScript(command.bytes)
-        && SlowReads.precedesHang(command, oldest: lost[0], silentMilliseconds: silence)
+      let isSuspect = slowReads.suspects(script: command, oldest: lost[0])
       let isProtected = command.due.kind.isAppCommand && command.facts.wasSent && !isSuspect
       return isProtected ? wire?.stamp(of: number) : nil
     }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// What happens to an unanswered command of a lost connection.
+/// Whether a ``RecoveryVerdict`` sends a command again, which is all that its neighbors depend on.
 enum Verdict: Equatable {
   case resend
   /// It may have been executed, and is answered with `UNCERTAIN`.
   case uncertain
+
+  init(_ recovery: RecoveryVerdict) { self = recovery == .resend ? .resend : .uncertain }
 }
 
 /// The facts that decide whether an unanswered command is retried.
@@ -18,29 +20,28 @@ struct Unanswered {
   /// The keys whose values determine its reply or what it stores elsewhere.
   var sources: KeyHashes
   var effect = WriteEffect.other
+  var evidence = RecoveryEvidence()
 }
 
-/// Decides for each command of an abandoned link, in their order, whether it may be retried.
+/// Gives each command of an abandoned link its ``RecoveryVerdict``, so that retries keep their order.
 enum Replay {
   /// - Parameter behind: Lost writes that the same clients sent after `commands`. The writes among
   ///   `commands` are added.
   static func verdicts(
     _ commands: [Unanswered], policy: ProxyConfiguration.ReplayPolicy,
     behind: inout [SlotID<Client>: WritesBehind]
-  ) -> [Verdict] {
-    var verdicts = [Verdict](repeating: .resend, count: commands.count)
+  ) -> [RecoveryVerdict] {
+    var verdicts = [RecoveryVerdict](repeating: .resend, count: commands.count)
     // From the last to the first: the verdict depends on later writes of the same client.
     for index in commands.indices.reversed() {
       let command = commands[index]
       // Running a guarded command again cannot change what its first run did.
       let isExempt = command.wasSent && command.replay == .guarded
-      if !isRepeatable(command, policy)
-        || !isExempt && behind[command.client]?.supersedes(command) == true
-      {
-        verdicts[index] = .uncertain
-      }
-      if command.wasSent {
-        behind[command.client, default: WritesBehind()].add(command, verdicts[index])
+      verdicts[index] = command.evidence.recoveryVerdict(
+        isRepeatable: isRepeatable(command, policy),
+        isSuperseded: !isExempt && behind[command.client]?.supersedes(command) == true)
+      if command.wasSent, !command.evidence.provesNoEffect, verdicts[index] != .awaitLookup {
+        behind[command.client, default: WritesBehind()].add(command, Verdict(verdicts[index]))
       }
     }
     return verdicts
@@ -50,7 +51,7 @@ enum Replay {
     _ commands: [Unanswered], policy: ProxyConfiguration.ReplayPolicy
   ) -> [Verdict] {
     var behind: [SlotID<Client>: WritesBehind] = [:]
-    return verdicts(commands, policy: policy, behind: &behind)
+    return verdicts(commands, policy: policy, behind: &behind).map(Verdict.init)
   }
 
   enum Reordering {

@@ -41,7 +41,7 @@ extension Retries {
   private func resolve(_ client: Client) -> Bool {
     let links = Array(upstream.pool.all.filter { !$0.deferred.commands(of: client.id).isEmpty })
     let findings = links.flatMap { $0.deferred.commands(of: client.id) }
-      .compactMap { attempt(of: $0.due) }.map(upstream.stamps.finding)
+      .map { evidence(about: $0).finding }
     guard !findings.contains(nil) else { return false }
     for link in links { judge(client, on: link) }
     return true
@@ -49,21 +49,19 @@ extension Retries {
 
   private func judge(_ client: Client, on link: Link) {
     let commands = link.deferred.commands(of: client.id)
-    let verdicts = commands.map(verdict)
-    let facts = zip(commands, verdicts).map { command, verdict in
+    let facts = commands.map { command in
       var facts = command.facts
-      facts.wasSent = command.isUnknown && verdict != .resend
-      if case .keep = verdict { (facts.wasSent, facts.replay) = (true, .once) }
+      (facts.wasSent, facts.evidence) = (command.isUnknown, evidence(about: command))
       return facts
     }
     var behind = [client.id: WritesBehind()]
     behind[client.id]?.addFinal(
       client.deferred.abandonedKeys(after: commands.first?.due.position ?? 0))
-    let replays = Replay.verdicts(facts, policy: configuration.replay, behind: &behind)
-    var remaining = replays[...]
+    let verdicts = Replay.verdicts(facts, policy: configuration.replay, behind: &behind)
+    var remaining = verdicts[...]
     _ = link.deferred.take(of: client.id) { _ in remaining.popFirst() != .resend }
-    for (command, (verdict, replay)) in zip(commands, zip(verdicts, replays)) {
-      var isResolved = replay == .resend
+    for (command, verdict) in zip(commands, verdicts) {
+      var isResolved = verdict == .resend
       if case .keep(let reply) = verdict {
         isResolved = true
         releaseBudget(command)
@@ -82,9 +80,10 @@ extension Retries {
     }
   }
 
-  private func verdict(for command: DeferredCommand) -> WriteAttempt.Verdict {
-    guard let attempt = attempt(of: command.due), let finding = upstream.stamps.finding(of: attempt)
-    else { return .unresolved }
-    return attempt.verdict(finding, publishes: reader.publishes(command.bytes))
+  private func evidence(about command: DeferredCommand) -> RecoveryEvidence {
+    guard let attempt = attempt(of: command.due) else { return RecoveryEvidence() }
+    return RecoveryEvidence(
+      finding: upstream.stamps.finding(of: attempt), reply: attempt.reply,
+      publishes: reader.publishes(command.bytes))
   }
 }

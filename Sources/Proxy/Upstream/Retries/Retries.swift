@@ -149,12 +149,12 @@ struct Retries: UpstreamComponent {
 
   /// Decides which commands of a lost connection are retried, and ends the deferred commands that
   /// they supersede.
-  func judgeLost(_ lost: [LostCommand], on link: Link) -> [Verdict] {
+  func judgeLost(_ lost: [LostCommand], on link: Link) -> [RecoveryVerdict] {
     var behind: [ClientID: WritesBehind] = [:]
     let verdicts = Replay.verdicts(lost.map(\.facts), policy: configuration.replay, behind: &behind)
     for (command, verdict) in zip(lost, verdicts)
-    where verdict == .uncertain && command.facts.isWrite && !upstream.held.isEmpty {
-      guard let client = clients[command.due.client] else { continue }
+    where command.facts.isWrite && !upstream.held.isEmpty {
+      guard case .uncertain = verdict, let client = clients[command.due.client] else { continue }
       client.deferred.noteAbandoned(
         command.facts.keys, at: command.due.position, answered: client.order.answered)
     }
