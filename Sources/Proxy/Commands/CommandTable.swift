@@ -40,6 +40,8 @@ public struct CommandFacts: Sendable {
   let rule: ArgumentRule
   /// Whether it is a read that is too cheap for ``SlowReads`` to suspect.
   let isLookup: Bool
+  /// See ``CommandRow/isBatchable``.
+  let isBatchable: Bool
 }
 
 /// The commands of Redis and Valkey, with their routes and retry classes.
@@ -211,7 +213,7 @@ private struct Builder {
         isWrite: row.isWrite, isClassedByArguments: row.rule.givesClass,
         isRoutedByArguments: row.rule.givesRoute, namesItsKeys: row.namesItsKeys,
         isContainer: !row.subcommands.isEmpty, isAdding: row.isAdding, rule: row.rule,
-        isLookup: row.isLookup))
+        isLookup: row.isLookup, isBatchable: container == nil && row.isBatchable))
     insert(row.name, parent: container?.index ?? Slot.noParent, index: index)
     for subcommand in row.subcommands { add(subcommand, in: (name, index)) }
   }

@@ -110,12 +110,11 @@ extension DedicatedCommands {
     guard client.order.isSettled else { return .wait(.settle) }
     let upstream = route(client)
     let isWatched = client.pinned.rejected.watch != nil
-    var evidence = RecoveryEvidence(
-      finding: nil, reply: attempt.reply, publishes: commands.all.contains(where: reader.publishes))
     // A null reply makes the app repeat the transaction, which a rollback could bring back.
-    if !isWatched || !upstream.view.isProvisional {
-      evidence.finding = upstream.stamps.finding(of: attempt)
-    }
+    var evidence =
+      isWatched && upstream.view.isProvisional
+      ? RecoveryEvidence(finding: nil)
+      : upstream.stamps.evidence(of: attempt, transaction: commands.all, client)
     if evidence.finding == nil, upstream.view.isHopeless || context.hasTimedOut(client) {
       evidence.finding = .unknown
     }

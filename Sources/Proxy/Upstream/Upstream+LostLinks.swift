@@ -255,16 +255,30 @@ extension Upstream {
 
   /// Every command without a reply, with the facts that decide whether it is retried.
   func lostCommands(_ queue: InFlightQueue) -> [LostCommand] {
-    reader.unanswered(queue, hasRewrites: configuration.rewrites != nil) {
+    var lost = reader.unanswered(queue, hasRewrites: configuration.rewrites != nil) {
       clients[$0]?.sessionRuns[$1]?.call
     }
+    for index in lost.indices { applyExactlyOnce(to: &lost[index].facts) }
+    return lost
   }
 
   func retryFacts(_ command: [UInt8], of client: ClientID, _ position: UInt64, _ kind: EntryKind)
     -> Unanswered
   {
-    reader.facts(
+    var facts = reader.facts(
       command, of: client, wasSent: true, hasRewrites: configuration.rewrites != nil,
       call: kind == .sessionCall ? clients[client]?.sessionRuns[position]?.call : nil)
+    applyExactlyOnce(to: &facts)
+    return facts
+  }
+
+  /// With exactly-once writes, an idempotent write counts as non-idempotent, because another client
+  /// may have written between its two runs.
+  private func applyExactlyOnce(to facts: inout Unanswered) {
+    guard configuration.isExactlyOnce, stampState.isSupported, facts.isWrite,
+      facts.replay == .absolute || facts.replay == .settling,
+      clients[facts.client]?.durability.isReplicated == true
+    else { return }
+    facts.replay = .once
   }
 }

@@ -195,7 +195,7 @@ extension WorkerContext {
   }
 
   /// Returns a command as its client sent it. Access rules must not see the rewritten form.
-  private func withoutRewrites(_ command: [UInt8]) -> [UInt8] {
+  func withoutRewrites(_ command: [UInt8]) -> [UInt8] {
     if let original = reader.withArguments(command, HiddenStamps.original) { return original }
     guard let rewrites = configuration.rewrites,
       let original = reader.withArguments(command, rewrites.original(of:)),

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
-import Proxy
 import ProxyTestKit
 import RESP
 import RedisLab
 import Synchronization
 import TestSupport
 import Testing
+
+@testable import Proxy
 
 /// A reply is lost, another client writes, and the command runs again: what comes of it must be
 /// what comes of running it once, before the other's write or after it.
@@ -70,6 +71,32 @@ struct RepeatedCommandTests {
     let reply = twice.replies[2]
     return reply == first.replies[0] || reply == second.replies[1]
       ? nil : "the reply is \(reply), not \(first.replies[0]) or \(second.replies[1])"
+  }
+
+  @Test("The reply that replaces a lost one is that of a second run, and hides no error")
+  func secondReplies() async throws {
+    try await Topology.withSingle { lab in
+      let node = lab.initialMaster
+      let (failures, names) = try await LabThread.run {
+        let (server, client) = (try RepeatedServer(node), try node.connectBlocking())
+        var (failures, names) = ([String](), Set<[UInt8]>())
+        for example in Self.seeds(4400).map({ RepeatedCase(seed: $0) }) where failures.count < 5 {
+          let second = RequestArguments.withView(of: example.command) {
+            SecondReply(to: $0, in: .standard)
+          }
+          guard let second else { continue }
+          try server.prepare(example.before + [example.command])
+          try client.write(second.read ?? .command(["PING"]))
+          guard let value = second.value(after: try client.receive()) else { continue }
+          names.insert(example.command[0])
+          let real = try client.command(example.command)
+          if value != real { failures.append("\(value), not \(real)\n  \(example)") }
+        }
+        return (failures, names)
+      }
+      #expect(failures == [])
+      #expect(TestRun.seed != nil || names.count >= 20)
+    }
   }
 
   @Test("Each retryable pair of writes is idempotent on a real Redis")

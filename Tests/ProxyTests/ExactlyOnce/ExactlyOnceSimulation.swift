@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import Failover
 import Proxy
 import ProxyTestKit
-import RESP
 
 /// Apps append unique tokens to one key, while Redis executes and replies in random fragments. Each
 /// reply gives its token's position, so the final value shows any duplicate, loss or wrong reply.
+/// They also `SET` tokens, whose runs the master records.
 final class ExactlyOnceSimulation {
   enum Fault: CaseIterable {
     /// The master dies after sending its replies, as the silent write makes it do.
@@ -22,27 +21,19 @@ final class ExactlyOnceSimulation {
     var replies: [String] = []
   }
 
-  private static let slots = (0..<HashSlot.count).reduce(into: SlotMap()) { $0[$1] = 0 }
-
-  let rig: Rig
-  private let isCluster: Bool
+  private let shard: StampedShard
   var retriesBlindly = false
-  private var masters = [JournaledMaster(number: 0)]
-  private var master: JournaledMaster
   private var apps: [App] = []
   private var random: SimulationRandom
   private var tokenCount = 0
 
+  var rig: Rig { shard.rig }
+  private var master: JournaledMaster { shard.master }
+  private var isCluster: Bool { shard.isCluster }
+
   init(seed: UInt64, isCluster: Bool, isExactlyOnce: Bool = true) {
-    self.isCluster = isCluster
-    (random, master) = (SimulationRandom(state: seed), masters[0])
-    rig = Rig {
-      if isCluster { $0.cluster = ClusterOptions(foldsDatabases: false) }
-      $0.durability = .replicated(.count(1), timeoutMilliseconds: 15_000)
-      ($0.isExactlyOnce, $0.sparesMax) = (isExactlyOnce, 3)
-    }
-    announceMaster(isProvisional: false)
-    rig.pump()
+    random = SimulationRandom(state: seed)
+    shard = StampedShard(isCluster: isCluster) { $0.isExactlyOnce = isExactlyOnce }
     apps = (0..<5).map { _ in App(client: rig.connect()) }
   }
 
@@ -87,7 +78,9 @@ final class ExactlyOnceSimulation {
     guard apps[app].commands.count - apps[app].replies.count <= app % 3 else { return }
     tokenCount += 2
     let (first, second) = ("APPEND log <\(tokenCount)>", "APPEND log <\(tokenCount + 1)>")
+    let (set, next) = ("SET register <\(tokenCount)>", "SET register <\(tokenCount + 1)>")
     let requests = [
+      [set], [set, next], ["MULTI", set, "EXEC"], [set, "RPUSH jobs job", second],
       [first], [first, second], [first, "GET log"], ["GET warm", first], [first, "GET", second],
       ["SET warm 1 NX", first, "GET log"], ["MULTI", first, "EXEC"],
       ["WATCH log", "MULTI", first, "EXEC"],
@@ -128,26 +121,8 @@ final class ExactlyOnceSimulation {
   private func failOver(to data: JournaledMaster.Data? = nil, isProvisional: Bool = false) {
     master.server.isFrozen = true
     if random.chance(50) { rig.cut(master.server) }
-    master = JournaledMaster(number: masters.count, data: data ?? random.pick(master.replicaStates))
+    shard.failOver(to: data ?? random.pick(master.replicaStates), isProvisional: isProvisional)
     master.deniesStamps = retriesBlindly
-    masters.append(master)
-    announceMaster(isProvisional: isProvisional)
-  }
-
-  private func announceMaster(isProvisional: Bool) {
-    guard isCluster else {
-      rig.serve(master.server, isPumping: false)
-      if isProvisional { rig.announce(.serving(isProvisional: true)) }
-      return
-    }
-    rig.masters[master.server.port] = master.server
-    let shard = MasterView(
-      generation: UInt64(masters.count),
-      address: NodeAddress(host: "127.0.0.1", port: master.server.port),
-      runID: master.server.runID, state: .serving(isProvisional: isProvisional), replicaCount: 2,
-      heardMilliseconds: rig.now)
-    rig.worker.clusterChanged(
-      ClusterView(shards: [shard], slots: Self.slots), nowMilliseconds: rig.now)
   }
 
   // MARK: The oracle
@@ -164,6 +139,22 @@ final class ExactlyOnceSimulation {
     let final = Self.positions(in: master.data[0]?["log"] ?? "")
     return final.filter { $0.value.count > 1 }.map { "\($0.key) ran twice" }
       + apps.flatMap { violations(of: $0, final) }
+  }
+
+  /// Each `SET` must run at most once, and as its reply says.
+  var registerViolations: [String] {
+    let runs = Self.positions(in: shard[JournaledMaster.registerLog] ?? "")
+    var found = runs.filter { $0.value.count > 1 }.map { "\($0.key) ran twice" }
+    for app in apps where app.commands.count == app.replies.count {
+      for (index, command) in app.commands.enumerated() where command.hasPrefix("SET register") {
+        let token = command.drop { $0 != "<" }.dropLast()
+        let reply = app.replies[index + (app.commands[(index + 1)...].first == "EXEC" ? 1 : 0)]
+        if !reply.hasPrefix("-UNCERTAIN"), reply.contains("+OK") != (runs[token] != nil) {
+          found.append("\(token) ran \(runs[token]?.count ?? 0) times, but got \(reply)")
+        }
+      }
+    }
+    return found
   }
 
   private func violations(of app: App, _ final: [Substring: [Int]]) -> [String] {

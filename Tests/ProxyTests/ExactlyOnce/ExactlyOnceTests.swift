@@ -21,17 +21,22 @@ import Testing
       let simulation = ExactlyOnceSimulation(seed: seed, isCluster: isCluster)
       simulation.run([.crash], rounds: 3)
       #expect(simulation.violations + simulation.errors == [], "seed \(seed)")
+      #expect(simulation.registerViolations == [], "seed \(seed)")
     }
   }
 
   @Test(arguments: [false, true], [true, false])
   func noFaultCausesADuplicateOrAWrongReply(isCluster: Bool, isExactlyOnce: Bool) {
+    var repeatedSets: [String] = []
     for seed in Self.seeds {
       let simulation = ExactlyOnceSimulation(
         seed: seed, isCluster: isCluster, isExactlyOnce: isExactlyOnce)
       simulation.run(ExactlyOnceSimulation.Fault.allCases, rounds: 4)
       #expect(simulation.violations + simulation.rig.worker.miscounts == [], "seed \(seed)")
+      repeatedSets += simulation.registerViolations.map { "seed \(seed): \($0)" }
     }
+    // Without stamps, an idempotent write is retried although it may have run.
+    #expect(repeatedSets.isEmpty == isExactlyOnce, "\(repeatedSets.prefix(5))")
   }
 
   @Test(arguments: [false, true]) func withoutStampsACrashLeavesWritesUncertain(isCluster: Bool) {

@@ -6,7 +6,9 @@ import RESP
 final class JournaledMaster: FakeCommands {
   typealias Data = [Int: [String: String]]
 
-  private static let writes: Set = ["APPEND", "SET", "ZADD", "PEXPIRE"]
+  private static let writes: Set = ["APPEND", "SET", "RPUSH", "ZADD", "PEXPIRE"]
+  /// The key that collects every value that was written to `register`.
+  static let registerLog = "register log"
 
   let server: FakeMaster
   /// The error for all writes, and the commands that an ACL forbids.
@@ -14,6 +16,8 @@ final class JournaledMaster: FakeCommands {
   var forbidden: Set<String> = []
   /// Reports every stamp as absent, which amounts to blind retries.
   var deniesStamps = false
+  /// Errors for commands that have one of these as their first argument.
+  var keyErrors: [String: String] = [:]
   private var journal: [Data] = []
 
   init(number: Int, data: Data = [:]) {
@@ -36,10 +40,18 @@ final class JournaledMaster: FakeCommands {
   func rejection(of command: [String]) -> String? {
     let name = command == ["CLIENT", "REPLY", "SKIP"] ? "client|reply" : command[0].lowercased()
     if forbidden.contains(name) { return "NOPERM no permissions to run the '\(name)' command" }
+    if let error = command.dropFirst().first.flatMap({ keyErrors[$0] }) { return error }
     return Self.writes.contains(command[0]) ? writeError : nil
   }
 
   func execute(_ command: [String], on connection: FakeConnection) -> Bool {
+    if command.starts(with: ["SET", "register"]) {
+      server.store.values[0, default: [:]][Self.registerLog, default: ""] += command[2]
+    }
+    if command[0] == "EXISTS" {
+      connection.outbox.writeInteger(data[0]?[command[1]] == nil ? 0 : 1)
+      return true
+    }
     // A cluster's barrier.
     if command[0] == "EVAL" {
       connection.outbox.writeInteger(1)

@@ -4,11 +4,18 @@
 struct EnvelopePlan {
   enum Role {
     case needsStamp
-    /// It has the same reply inside a transaction.
+    /// It needs a stamp, and must not share a transaction.
+    case needsOwnEnvelope
+    /// It needs no stamp, and may share a transaction.
     case mayJoin
     case staysOutside
     /// A command of the ``Barrier``, which can be repeated if the envelope is aborted.
     case mayFollow
+
+    /// The role if the command must not share a transaction.
+    var unbatched: Role {
+      self == .needsStamp ? .needsOwnEnvelope : self == .mayJoin ? .staysOutside : self
+    }
   }
 
   struct Part {
@@ -27,19 +34,25 @@ struct EnvelopePlan {
   private(set) var before = Part()
   private(set) var inside = Part()
   private(set) var behind = Part()
+  /// Whether the writes get ``SingleEnvelopes`` instead. Ending the batch early would cost a round
+  /// trip for each command that cannot join.
+  private(set) var isAbandoned = false
 
-  /// Returns false if this command, and all later ones, must wait for the envelope's reply.
+  /// Returns false if this command, and all later ones, are not part of the plan.
   mutating func add(_ role: Role, byteCount: Int) -> Bool {
     let fits =
       behind.count == 0 && inside.count < Self.commandsMax
       && inside.byteCount + byteCount <= Self.bytesMax
     switch role {
     case .needsStamp where fits: inside.add(byteCount)
+    case .needsOwnEnvelope: isAbandoned = true
+    case .needsStamp where inside.count == 0: isAbandoned = true
     case _ where inside.count == 0: before.add(byteCount)
     case .mayJoin where fits: inside.add(byteCount)
     case .mayFollow: behind.add(byteCount)
-    case .needsStamp, .mayJoin, .staysOutside: return false
+    case .staysOutside: isAbandoned = true
+    case .needsStamp, .mayJoin: return false
     }
-    return true
+    return !isAbandoned
   }
 }

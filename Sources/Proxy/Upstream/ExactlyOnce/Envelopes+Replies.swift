@@ -33,7 +33,7 @@ extension Envelopes {
     _ reply: UnsafeRawBufferPointer, _ link: Link, _ wire: Wire,
     deliver: (UnsafeRawBufferPointer) -> Void
   ) {
-    if let stamp = wire.shardEnvelopes.stamp(of: link.queue.answeredCount) {
+    if let stamp = wire.singleEnvelopes.stamp(of: link.queue.answeredCount) {
       return receive(reply, with: stamp, link, wire, deliver: deliver)
     }
     guard let envelope = wire.envelope, envelope.commands.contains(link.queue.answeredCount) else {

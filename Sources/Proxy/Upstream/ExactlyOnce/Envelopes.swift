@@ -11,24 +11,27 @@ struct Envelopes: UpstreamComponent {
   /// One connection's state.
   final class Wire {
     var envelope: Envelope?
-    var shardEnvelopes = ShardEnvelopes()
+    var singleEnvelopes = SingleEnvelopes()
     var plan = EnvelopePlan()
     /// How many of the replies behind an aborted envelope were dropped.
     var droppedCount = 0
-    /// Commands that aborted an envelope. They are sent without one, to get Redis' own error.
+    /// Commands that aborted an envelope. They are not batched again, so they get Redis' own error.
     var refused: Set<UInt64> = []
     /// Bytes that were taken from the queue, and that the connection has not accepted yet.
     var output: ArraySlice<UInt8> = []
-    /// How many of the queue's next bytes need no envelope.
+    /// How many of the queue's next bytes are sent unchanged, and what is added after them.
     var bareByteCount = 0
+    var trailer: [UInt8] = []
+    /// How many stamps were issued since all envelopes were last answered.
+    var stampCount = 0
     /// The start of an incomplete line of the envelope's replies.
     var line: [UInt8] = []
 
-    var hasEnvelopes: Bool { envelope != nil || !shardEnvelopes.isEmpty }
+    var hasEnvelopes: Bool { envelope != nil || !singleEnvelopes.isEmpty }
 
     func stamp(of command: UInt64) -> Stamp? {
       envelope?.commands.contains(command) == true
-        ? envelope?.stamp : shardEnvelopes.stamp(of: command)
+        ? envelope?.stamp : singleEnvelopes.stamp(of: command)
     }
   }
 
@@ -46,6 +49,10 @@ struct Envelopes: UpstreamComponent {
       }
       wire.bareByteCount -= link.queue.takeUnsent(wire.bareByteCount, write)
       guard wire.bareByteCount == 0 else { return false }
+      guard wire.trailer.isEmpty else {
+        (wire.output, wire.trailer) = (wire.trailer[...], [])
+        continue
+      }
       guard wire.envelope == nil, link.queue.unsentBytes > 0 else { return true }
       wire.bareByteCount = link.queue.unsentBytes
       guard configuration.isExactlyOnce else { continue }
@@ -59,15 +66,16 @@ struct Envelopes: UpstreamComponent {
     var (plan, first) = (EnvelopePlan(), UInt64?.none)
     reader.forEachUnsent(link.queue) { entry, number, unsentBytes, arguments in
       first = first ?? number
-      let isBare = unsentBytes < arguments.frame.count || wire.refused.contains(number)
-      return plan.add(
-        isBare ? .staysOutside : role(of: arguments, in: entry), byteCount: unsentBytes)
+      let role =
+        unsentBytes < arguments.frame.count ? .staysOutside : role(of: arguments, in: entry)
+      return plan.add(wire.refused.contains(number) ? role.unbatched : role, byteCount: unsentBytes)
     }
+    guard !plan.isAbandoned else { return wrapEachWrite(link, wire) }
     guard plan.inside.count > 0, let first else { return }
     guard plan.before.byteCount <= EnvelopePlan.bytesMax else {
       return wire.bareByteCount = plan.before.byteCount
     }
-    guard let stamp = issueStamp(on: link) else { return }
+    guard let stamp = issueStamp(on: link, wire) else { return }
     let start = first + UInt64(plan.before.count)
     wire.envelope = Envelope(stamp, around: start..<start + UInt64(plan.inside.count))
     (wire.plan, wire.droppedCount) = (plan, 0)
@@ -85,22 +93,19 @@ struct Envelopes: UpstreamComponent {
     else { return .staysOutside }
     // A cluster does not replicate messages, and redirects `SPUBLISH` differently in a transaction.
     if table.facts(index).rule == .publish, configuration.cluster != nil { return .staysOutside }
-    guard table.facts(index).isWrite, entry.kind.isAppCommand, let client = clients[entry.client],
-      client.usesStamps
-    else { return .mayJoin }
-    switch table.replayClass(of: index, arguments: command) {
-    case .once, .settling: return .needsStamp
-    // In a pipeline, an idempotent write's retry could be out of order with another write.
-    case .absolute: return client.order.outstanding > 1 ? .needsStamp : .mayJoin
-    case .read, .guarded: return .mayJoin
-    }
+    let needsStamp =
+      table.facts(index).isWrite && entry.kind.isAppCommand
+      && clients[entry.client]?.usesStamps == true
+      && table.replayClass(of: index, arguments: command) != .read
+    let role: EnvelopePlan.Role = needsStamp ? .needsStamp : .mayJoin
+    return table.facts(index).isBatchable ? role : role.unbatched
   }
 
   private func stampTransaction(_ link: Link, _ wire: Wire) {
     guard let exec = link.queue.entries.last, exec.kind == .transactionEnd,
       clients[exec.client]?.pinned.queuedCommands?.needsStamp == true,
       exec.byteCount <= link.queue.unsentBytes, link.queue.unsentBytes <= EnvelopePlan.bytesMax,
-      let stamp = issueStamp(on: link)
+      let stamp = issueStamp(on: link, wire)
     else { return }
     let isWhole =
       link.queue.firstKind == .transactionBegin && link.queue.sentOffset == link.queue.firstOffset
@@ -121,9 +126,12 @@ struct Envelopes: UpstreamComponent {
   }
 
   /// Returns nil if no writer is registered, or if the connection could not be killed later.
-  func issueStamp(on link: Link) -> Stamp? {
+  func issueStamp(on link: Link, _ wire: Wire) -> Stamp? {
     guard let runID = link.facts.runID, let clientID = link.facts.clientID else { return nil }
-    let stamp = upstream.stampState.registries[link.prepared.database]?.issue(for: link.slot)
+    if !wire.hasEnvelopes { wire.stampCount = 0 }
+    let stamp = upstream.stampState.registries[link.prepared.database]?
+      .issue(for: link.slot, after: wire.stampCount)
+    wire.stampCount += 1
     stamp?.sender = (runID, clientID)
     return stamp
   }

@@ -4,7 +4,7 @@ import RESP
 /// A number that Redis stores atomically with some writes. Any later master has a prefix of this
 /// master's history, so its copy of the number shows whether it has those writes.
 ///
-/// Stamps are scores in a ``StampSet``, with a member for each connection.
+/// Stamps are scores in a ``StampSet``, in members that belong to one connection.
 final class Stamp {
   enum Finding { case absent, present, unknown }
 
@@ -18,10 +18,7 @@ final class Stamp {
   var sender: (runID: String, clientID: Int64)?
   /// False if the writes may have run without the stamp.
   var isTrusted = true
-  /// A finding holds for one master only, because a rollback can bring the writes back.
-  var lastFinding: (generation: UInt64, finding: Finding)?
-  /// The position of its latest lookup (see ``Stamps``).
-  var lookup: UInt64?
+  private(set) lazy var lookups = Lookups(database: database)
 
   init(key: StampSet, database: Int, writer: String, counter: String, number: Int64) {
     self.key = key
@@ -32,12 +29,15 @@ final class Stamp {
   var read: [UInt8] { .command(["ZMSCORE", key.name, writer, counter]) }
 
   /// Interprets the reply to ``read``.
-  func finding(in reply: RESPValue?) -> Finding {
-    guard isTrusted, let scores = reply?.elements, scores.count == 2, scores[0].score != nil else {
+  func finding(in reply: RESPValue) -> Finding {
+    guard isTrusted, let scores = reply.elements, scores.count == 2, scores[0].score != nil else {
       return .unknown
     }
     if scores[1] == .null { return .absent }
-    return scores[1].score.map { $0 < Double(number) ? .absent : .present } ?? .unknown
+    guard let score = scores[1].score else { return .unknown }
+    if score < Double(number) { return .absent }
+    // A later stamp does not show whether Redis rejected an envelope whose reply was lost.
+    return score == Double(number) || sender == nil ? .present : .unknown
   }
 }
 

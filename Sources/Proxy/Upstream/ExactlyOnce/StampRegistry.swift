@@ -41,6 +41,7 @@ struct StampRegistry {
   private static let rotationMilliseconds = StampSet.lifetimeMilliseconds / 5
   private static let busyCheckMilliseconds: Int64 = 100
   private static let idleCheckMilliseconds: Int64 = 5000
+  private static let countersMax = 512
 
   let database: Int
   private var current: Writer?
@@ -74,14 +75,20 @@ struct StampRegistry {
     if current?.id == id { self = Self(database: database) }
   }
 
-  /// - Parameter link: The link's index. Successive connections share its counter.
-  mutating func issue(for link: Int) -> Stamp? {
+  /// Each stamp in flight gets its own counter, because Redis can reject one envelope and execute
+  /// the next.
+  ///
+  /// - Parameters:
+  ///   - link: The link's index. Successive connections share its counters.
+  ///   - earlierCount: How many of its stamps may be in flight.
+  mutating func issue(for link: Int, after earlierCount: Int) -> Stamp? {
     current?.number += 1
     guard let writer = current else { return nil }
     isUsedSinceCheck = true
+    let suffix = ":\(link):\(writer.lossCounts[link] ?? 0):\(earlierCount % Self.countersMax)"
     return Stamp(
       key: writer.key, database: database, writer: writer.id,
-      counter: "\(writer.id):\(link):\(writer.lossCounts[link] ?? 0)", number: writer.number)
+      counter: writer.id + suffix, number: writer.number)
   }
 
   /// A later stamp on the same counter would make the lost one look present.

@@ -17,6 +17,9 @@ struct Stamps: UpstreamComponent {
     fileprivate var requests: [UInt64: Request] = [:]
     fileprivate var lastPosition: UInt64 = 0
 
+    /// False if Redis has refused every registration, as it does before version 7.0.
+    var isSupported: Bool { hasRegistered || !isRefusalLogged }
+
     mutating func connectionLost(_ link: LinkID) {
       if !requests.isEmpty { requests = requests.filter { $0.value.link != link } }
     }
@@ -26,7 +29,7 @@ struct Stamps: UpstreamComponent {
     enum Purpose {
       case register(StampRegistry.Writer)
       case check(StampRegistry.Writer)
-      case lookUp(Stamp)
+      case lookUp([UInt8], Lookups)
     }
 
     let purpose: Purpose
@@ -35,7 +38,7 @@ struct Stamps: UpstreamComponent {
     var replyCount: Int
     var error: String?
 
-    var stamp: Stamp? { if case .lookUp(let stamp) = purpose { stamp } else { nil } }
+    var isLookup: Bool { if case .lookUp = purpose { true } else { false } }
     var redirect: Redirect? { error.flatMap { Redirect([UInt8].error($0)) } }
   }
 
@@ -66,22 +69,30 @@ struct Stamps: UpstreamComponent {
   /// Whether the master has an attempt. Returns nil while that is being looked up.
   func finding(of attempt: WriteAttempt) -> Stamp.Finding? {
     guard let stamp = attempt.stamp else { return .unknown }
-    if let last = stamp.lastFinding, last.generation == upstream.view.generation {
-      return last.finding
+    return reply(to: stamp.read, stamp.lookups, killing: stamp.sender).map(stamp.finding)
+  }
+
+  /// Returns the current master's reply to a read, or nil until it has arrived.
+  ///
+  /// - Parameter sender: A connection that could otherwise execute the write after the read.
+  func reply(
+    to read: [UInt8], _ lookups: Lookups, killing sender: (runID: String, clientID: Int64)? = nil
+  ) -> RESPValue? {
+    switch lookups.byCommand[read] {
+    case .answered(let reply, let generation) where generation == upstream.view.generation:
+      return reply
+    case .sent(let position) where upstream.stampState.requests[position] != nil: return nil
+    case .answered, .sent, nil: break
     }
-    guard stamp.lookup.flatMap({ upstream.stampState.requests[$0] }) == nil,
-      let link = upstream.pool.all.first(where: {
-        isUsable($0) && $0.prepared.database == stamp.database
-      })
-    else { return nil }
-    guard let runID = link.facts.runID else { return .unknown }
-    var commands = [stamp.read]
-    // The old connection could otherwise execute the writes after the lookup.
-    if let sender = stamp.sender, sender.runID == runID {
+    let link = upstream.pool.all.first { isUsable($0) && $0.prepared.database == lookups.database }
+    guard let link else { return nil }
+    guard let runID = link.facts.runID else { return .error("ERR the run ID is unknown") }
+    var commands = [read]
+    if let sender, sender.runID == runID {
       commands.insert(.command(["CLIENT", "KILL", "ID", "\(sender.clientID)"]), at: 0)
     }
-    send(commands, .lookUp(stamp), on: link)
-    stamp.lookup = upstream.stampState.lastPosition
+    send(commands, .lookUp(read, lookups), on: link)
+    lookups.byCommand[read] = .sent(upstream.stampState.lastPosition)
     return nil
   }
 
@@ -121,12 +132,14 @@ struct Stamps: UpstreamComponent {
       let hasMoved = request.redirect != nil && request.redirect != .clusterDown
       guard hasMoved || value.elements == [.null] else { return }
       upstream.stampState.registries[request.database]?.discard(writer: writer.id)
-    case .lookUp(let stamp):
+    case .lookUp(let read, let lookups):
       if request.redirect == .clusterDown { return upstream.stampState.isLookupPostponed = true }
-      let finding = request.error == nil ? stamp.finding(in: value) : .unknown
-      stamp.lastFinding = (upstream.view.generation, finding)
+      lookups.byCommand[read] = .answered(
+        request.error.map(RESPValue.error) ?? value, generation: upstream.view.generation)
       // Resuming visits every write in doubt, so it waits for the end of a series of lookups.
-      if upstream.stampState.requests[due.position + 1]?.stamp == nil { upstream.resumeRequests() }
+      if upstream.stampState.requests[due.position + 1]?.isLookup != true {
+        upstream.resumeRequests()
+      }
     }
   }
 

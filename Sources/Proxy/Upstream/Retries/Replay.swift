@@ -54,6 +54,16 @@ enum Replay {
     return verdicts(commands, policy: policy, behind: &behind).map(Verdict.init)
   }
 
+  /// For each of one client's commands, whether a later one may have changed its keys.
+  static func areChangedLater(_ commands: [Unanswered]) -> [Bool] {
+    var later = KeyHashes.none
+    let reversed: [Bool] = commands.reversed().map { command in
+      defer { if command.isWrite, command.wasSent { later.formUnion(command.keys) } }
+      return later.mayTouch(command.keys)
+    }
+    return reversed.reversed()
+  }
+
   enum Reordering {
     case harmless
     /// The later command only reads, so it runs again after the earlier one.

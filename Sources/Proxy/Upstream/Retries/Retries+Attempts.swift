@@ -40,20 +40,29 @@ extension Retries {
 
   private func resolve(_ client: Client) -> Bool {
     let links = Array(upstream.pool.all.filter { !$0.deferred.commands(of: client.id).isEmpty })
-    let findings = links.flatMap { $0.deferred.commands(of: client.id) }
-      .map { evidence(about: $0).finding }
-    guard !findings.contains(nil) else { return false }
-    for link in links { judge(client, on: link) }
+    let facts = links.map { self.facts(of: client, on: $0) }
+    guard facts.joined().allSatisfy({ $0.evidence.finding != nil }) else { return false }
+    for (link, facts) in zip(links, facts) { judge(facts, of: client, on: link) }
     return true
   }
 
-  private func judge(_ client: Client, on link: Link) {
+  /// The facts of a client's deferred commands, with the evidence about their earlier attempts.
+  private func facts(of client: Client, on link: Link) -> [Unanswered] {
     let commands = link.deferred.commands(of: client.id)
-    let facts = commands.map { command in
-      var facts = command.facts
-      (facts.wasSent, facts.evidence) = (command.isUnknown, evidence(about: command))
-      return facts
+    var facts = commands.map(\.facts)
+    for (index, command) in commands.enumerated() { facts[index].wasSent = command.isUnknown }
+    for (index, isChangedLater) in Replay.areChangedLater(facts).enumerated() {
+      let evidence = attempt(of: commands[index].due).map {
+        upstream.stamps.evidence(
+          of: $0, command: commands[index].bytes, client, isChangedLater: isChangedLater)
+      }
+      facts[index].evidence = evidence ?? RecoveryEvidence()
     }
+    return facts
+  }
+
+  private func judge(_ facts: [Unanswered], of client: Client, on link: Link) {
+    let commands = link.deferred.commands(of: client.id)
     var behind = [client.id: WritesBehind()]
     behind[client.id]?.addFinal(
       client.deferred.abandonedKeys(after: commands.first?.due.position ?? 0))
@@ -78,12 +87,5 @@ extension Retries {
         upstream.meter.judgedWrite(isResolved: isResolved)
       }
     }
-  }
-
-  private func evidence(about command: DeferredCommand) -> RecoveryEvidence {
-    guard let attempt = attempt(of: command.due) else { return RecoveryEvidence() }
-    return RecoveryEvidence(
-      finding: upstream.stamps.finding(of: attempt), reply: attempt.reply,
-      publishes: reader.publishes(command.bytes))
   }
 }

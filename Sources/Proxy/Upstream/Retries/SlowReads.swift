@@ -26,7 +26,7 @@ struct SlowReads: WorkerComponent {
   }
 
   func suspectsScript(among commands: [[UInt8]]) -> Bool {
-    isHung && commands.contains(where: reader.isScript)
+    isHung && commands.contains { reader.isScript(context.withoutRewrites($0)) }
   }
 
   private func isInFirstBatch(_ command: LostCommand, _ oldest: LostCommand) -> Bool {

@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// The unanswered envelopes on a shared link to a cluster's shard, and the parser of their replies.
+/// A shared link's unanswered envelopes with one write each, and the parser of their replies.
 ///
-/// A transaction has one slot, so each write gets its own: `MULTI; write; stamp; EXEC`. Many are in
-/// flight, and a refused write gets the same error as without one. Writes are numbered by
-/// ``InFlightQueue/answeredCount``.
-struct ShardEnvelopes {
+/// These carry the writes that cannot be batched, and all writes to a cluster, where a transaction
+/// has one slot. Each is `MULTI; write; stamp; EXEC`. Many are in flight, and a refused write gets
+/// the same error as without one. Writes are numbered by ``InFlightQueue/answeredCount``.
+struct SingleEnvelopes {
   enum Outcome: Equatable {
     /// The write's reply is this part of `EXEC`'s.
     case executed(Range<Int>, isStamped: Bool)
     /// Redis would have given the write alone the same error.
     case refused([UInt8])
     /// The write was not executed, possibly only because of its envelope.
-    case aborted
+    case aborted(isDemoted: Bool)
     /// The replies can no longer be matched with the commands.
     case broken
   }
@@ -25,6 +25,7 @@ struct ShardEnvelopes {
   private var writes: [UInt64: (stamp: Stamp, followsSilentWrite: Bool)] = [:]
   private var step = Step.first
   private var refusal: [UInt8]?
+  private var isDemoted = false
 
   var isEmpty: Bool { writes.isEmpty }
   var stamps: [Stamp] { writes.values.map(\.stamp) }
@@ -35,11 +36,14 @@ struct ShardEnvelopes {
     writes[write] = (stamp, followsSilentWrite)
   }
 
-  mutating func remove(_ write: UInt64) { (writes[write], step, refusal) = (nil, .first, nil) }
+  mutating func remove(_ write: UInt64) {
+    (writes[write], step, refusal, isDemoted) = (nil, .first, nil, false)
+  }
 
   /// Returns nil until the envelope's last reply.
   mutating func receive(_ reply: UnsafeRawBufferPointer, for write: UInt64) -> Outcome? {
     let (isError, isStatus) = (reply.first == UInt8(ascii: "-"), reply.first == UInt8(ascii: "+"))
+    if isError, ServerReply.read(reply, isScript: false) == .notMaster { isDemoted = true }
     switch step {
     // If Redis refuses `CLIENT REPLY`, the silent write has a reply too.
     case .first where isError && writes[write]?.followsSilentWrite == true:
@@ -59,7 +63,8 @@ struct ShardEnvelopes {
       // At `maxmemory`, Redis before 7.4 queues nothing, not even a command that frees memory.
       if isError, refusal?.withUnsafeBytes(ServerReply.isOutOfMemory) == true { refusal = nil }
     case .exec where isError:
-      return (refusal ?? Redirect(reply).map { _ in Array(reply) }).map(Outcome.refused) ?? .aborted
+      return (refusal ?? Redirect(reply).map { _ in Array(reply) }).map(Outcome.refused)
+        ?? .aborted(isDemoted: isDemoted)
     case .exec:
       guard reply.starts(with: Self.header),
         let stamp = Envelope.finalStamp(in: reply), stamp.offset > Self.header.count

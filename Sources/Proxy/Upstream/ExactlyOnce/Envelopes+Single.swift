@@ -2,14 +2,14 @@
 import Failover
 import RESP
 
-// Sending and unwrapping ``ShardEnvelopes``.
+// Sending and unwrapping ``SingleEnvelopes``.
 extension Envelopes {
   func wrapEachWrite(_ link: Link, _ wire: Wire) {
     var writes: [(number: UInt64, bytes: Range<Int>)] = []
     var end = 0
     reader.forEachUnsent(link.queue) { entry, number, unsentBytes, arguments in
-      if unsentBytes == arguments.frame.count, unsentBytes <= EnvelopePlan.bytesMax,
-        role(of: arguments, in: entry) == .needsStamp
+      if unsentBytes == arguments.frame.count,
+        role(of: arguments, in: entry).unbatched == .needsOwnEnvelope
       {
         writes.append((number, end..<end + unsentBytes))
       }
@@ -18,10 +18,15 @@ extension Envelopes {
     }
     var taken = 0
     for (number, bytes) in writes {
-      guard let stamp = issueStamp(on: link) else { break }
-      wire.shardEnvelopes.add(number, stamp, followsSilentWrite: taken == 0)
+      guard let stamp = issueStamp(on: link, wire) else { break }
+      wire.singleEnvelopes.add(number, stamp, followsSilentWrite: taken == 0)
       let opening = taken == 0 ? stamp.key.silentWrite + Envelope.opening : Envelope.opening
       take(bytes.lowerBound - taken, from: link, adding: opening, to: wire)
+      guard bytes.count <= EnvelopePlan.bytesMax else {
+        // The write is the last one, and too large to copy.
+        (wire.bareByteCount, wire.trailer) = (bytes.count, stamp.write + Envelope.closing)
+        return
+      }
       take(bytes.count, from: link, adding: stamp.write, to: wire)
       wire.output += Envelope.closing
       taken = bytes.upperBound
@@ -40,23 +45,28 @@ extension Envelopes {
     // The stamp's result is discarded with an oversized reply.
     let outcome =
       link.isDiscarding
-      ? .executed(reply.indices, isStamped: false) : wire.shardEnvelopes.receive(reply, for: write)
+      ? .executed(reply.indices, isStamped: false) : wire.singleEnvelopes.receive(reply, for: write)
     switch outcome {
     case nil: return
     case .executed(let range, let isStamped):
       stamp.sender = nil
-      if !isStamped, stamp.isTrusted { distrust(wire.shardEnvelopes.stamps) }
+      if !isStamped, stamp.isTrusted { distrust(wire.singleEnvelopes.stamps) }
       deliver(UnsafeRawBufferPointer(rebasing: reply[range]))
-    case .refused(let error): error.withUnsafeBytes(deliver)
-    case .aborted:
+    case .refused(let error):
+      stamp.sender = nil
+      error.withUnsafeBytes(deliver)
+    case .aborted(isDemoted: true):
+      upstream.report(link, .readOnly)
+      if !upstream.errorHandler.deferFirst(link, retryMilliseconds: now + 50) { deliver(reply) }
+    case .aborted(isDemoted: false):
       // Without a writer, the retry has no envelope and gets Redis' own reply.
       discardWriter(of: stamp)
       if !upstream.errorHandler.deferFirst(link, retryMilliseconds: now) { deliver(reply) }
     case .broken:
-      distrust(wire.shardEnvelopes.stamps)
+      distrust(wire.singleEnvelopes.stamps)
       upstream.closeLink(link, event: .closed)
     }
-    wire.shardEnvelopes.remove(write)
+    wire.singleEnvelopes.remove(write)
   }
 
   /// Whatever made one stamp fail can also affect those that were sent behind it.

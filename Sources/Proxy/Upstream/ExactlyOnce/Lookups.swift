@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+/// The reads that ``Stamps`` has sent to find out what became of a write.
+final class Lookups {
+  enum State {
+    /// The position of the request, which is forgotten if its connection is lost.
+    case sent(UInt64)
+    /// A reply holds for one master only, because a rollback can bring the write back.
+    case answered(RESPValue, generation: UInt64)
+  }
+
+  let database: Int
+  var byCommand: [[UInt8]: State] = [:]
+
+  init(database: Int) { self.database = database }
+}
