@@ -118,15 +118,6 @@ extension ClusterRouter {
     }
   }
 
-  func keys(of command: [UInt8]) -> [[UInt8]] {
-    reader.withArguments(command) { arguments in
-      var keys: [[UInt8]] = []
-      guard let index = table.find(arguments) else { return keys }
-      table.forEachKey(of: index, arguments: arguments) { keys.append(Array($0)) }
-      return keys
-    }
-  }
-
   // MARK: Sending again
 
   /// Sends or ends the parked parts of all clients.

@@ -21,7 +21,7 @@ extension ClusterRouter {
     _ state: ClusterClient
   ) {
     var probe: [UInt8] = []
-    probe.writeCommand([Array("EXISTS".utf8)] + keys(of: command))
+    probe.writeCommand([Array("EXISTS".utf8)] + reader.keys(of: command))
     let request = ClusterRequest(
       of: client.id, at: script.request.position, .probe(of: script), partCount: 1,
       deadlineMilliseconds: script.request.deadlineMilliseconds)

@@ -33,6 +33,15 @@ struct CommandReader {
 
   func name(of command: [UInt8]) -> String? { index(of: command).map { table[$0].name } }
 
+  func keys(of command: [UInt8]) -> [[UInt8]] {
+    withArguments(command) { arguments in
+      var keys: [[UInt8]] = []
+      guard let index = table.find(arguments) else { return keys }
+      table.forEachKey(of: index, arguments: arguments) { keys.append(Array($0)) }
+      return keys
+    }
+  }
+
   func isLookup(_ command: [UInt8]) -> Bool {
     index(of: command).map { table.facts($0).isLookup } ?? false
   }

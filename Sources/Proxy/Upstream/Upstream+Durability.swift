@@ -83,13 +83,17 @@ extension Upstream {
     let isWait =
       isFenced
       || stall.isCertain ?? !(held.conditions.master == .unverified || facts.needsWriteLease)
+    let pop = effect == .blockingPop ? link.wire?.pop : nil
+    pop?.answered = facts.arrived
+    facts.isMeasuredPop = pop != nil
     limitHeld(for: client)
     hold(
       client,
       HeldReply(
         due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait, isTimed: true,
         firstRound: held.barrier.firstRound(coveringReplyOn: link.id),
-        stamp: link.wire?.stamp(of: link.queue.answeredCount - 1), transaction: transaction))
+        stamp: link.wire?.stamp(of: link.queue.answeredCount - 1), transaction: transaction,
+        pop: pop))
   }
 
   /// Holds the reply to `WAIT`, or a session command's confirmation, until these replicas have all
@@ -112,6 +116,11 @@ extension Upstream {
     context.budget.charge(client, for: item)
     held.memory.add(item.reply.count)
     held.append(item)
+  }
+
+  func releaseBudget(of item: HeldReply) {
+    context.budget.refund(clients[item.due.client], for: item)
+    held.memory.remove(item.reply.count)
   }
 
   /// Backpressure cannot stop replies that are already on their way. Before they reach an output
@@ -210,7 +219,7 @@ extension Upstream {
   /// retried if that is safe. Otherwise it is `UNCERTAIN`, unless its reply carries data.
   func endHeldOfOldGenerations(_ writesBehind: [ClientID: WritesBehind]) {
     var behind = writesBehind
-    let lost = held.take { $0.facts.generation != view.generation }
+    let lost = held.take { $0.facts.generation != view.generation && !$0.facts.isMeasuredPop }
     let unanswered = lost.map {
       retryFacts($0.command, of: $0.due.client, $0.due.position, $0.due.kind)
     }
@@ -230,8 +239,7 @@ extension Upstream {
 
   private func finish(_ item: HeldReply, _ verdict: ReplyVerdict, isRepeatable: Bool = false) {
     let (client, due) = (clients[item.due.client], item.due)
-    context.budget.refund(client, for: item)
-    held.memory.remove(item.reply.count)
+    releaseBudget(of: item)
     if item.isTimed { recordLatency(due, replyType: item.reply.first) }
     guard let client else { return }
     switch (item.facts.purpose, verdict) {

@@ -77,6 +77,7 @@ extension Upstream {
       retries.retrySuspects(link)
       stamps.maintain(on: link)
       retries.resolveAttempts()
+      heldPops.resolve()
       retries.resendDue(link, isNew: true)
       wakeMasterWaiters()
       delegate?.availabilityChanged()

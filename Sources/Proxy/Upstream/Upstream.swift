@@ -81,6 +81,7 @@ final class Upstream: WorkerComponent {
   var retries: Retries { Retries(upstream: self) }
   var stamps: Stamps { Stamps(upstream: self) }
   var envelopes: Envelopes { Envelopes(upstream: self) }
+  var heldPops: HeldPops { HeldPops(upstream: self) }
   var errorHandler: ErrorHandler { ErrorHandler(upstream: self) }
   var scriptLoader: ScriptLoader { ScriptLoader(upstream: self) }
   var dedicatedLinks: DedicatedLinks { DedicatedLinks(upstream: self) }
@@ -167,6 +168,7 @@ final class Upstream: WorkerComponent {
   /// Continues the requests that no longer have a reason to wait.
   func resumeRequests() {
     retries.resolveAttempts()
+    heldPops.resolve()
     wakeMasterWaiters()
     for link in pool.all where link.isReady { retries.resendDue(link) }
     delegate?.availabilityChanged()
@@ -263,6 +265,7 @@ final class Upstream: WorkerComponent {
   func tickConnections() {
     stamps.repeatLookups()
     retries.resolveAttempts()
+    heldPops.resolve()
     for link in pool.all {
       checkTimeouts(link)
       stamps.maintain(on: link)

@@ -64,6 +64,7 @@ extension Worker {
   @inline(__always) private func receive(
     _ link: Link, _ upstream: Upstream, _ frame: Frame, _ reply: UnsafeRawBufferPointer
   ) {
+    if link.wire?.pop != nil, !frame.isPush, upstream.heldPops.receive(reply, on: link) { return }
     switch link.phase {
     case .ready:
       if let wire = link.wire, wire.hasEnvelopes, !frame.isPush {

@@ -19,4 +19,5 @@ struct HeldReply {
   var stamp: Stamp?
   /// For `EXEC`, the transaction's commands if it can be restarted.
   var transaction: QueuedCommands?
+  var pop: PopOffset?
 }

@@ -12,6 +12,8 @@ struct Envelopes: UpstreamComponent {
   final class Wire {
     var envelope: Envelope?
     var singleEnvelopes = SingleEnvelopes()
+    /// The blocking pop whose offset has not arrived yet.
+    var pop: PopOffset?
     var plan = EnvelopePlan()
     /// How many of the replies behind an aborted envelope were dropped.
     var droppedCount = 0
@@ -56,7 +58,12 @@ struct Envelopes: UpstreamComponent {
       guard wire.envelope == nil, link.queue.unsentBytes > 0 else { return true }
       wire.bareByteCount = link.queue.unsentBytes
       guard configuration.isExactlyOnce else { continue }
-      if link.isShared { wrapWrites(link, wire) } else { stampTransaction(link, wire) }
+      if link.isShared {
+        wrapWrites(link, wire)
+      } else {
+        stampTransaction(link, wire)
+        upstream.heldPops.measure(on: link, wire)
+      }
     }
   }
 

@@ -44,8 +44,7 @@ extension Upstream {
     guard item.facts.purpose == .write, item.due.kind.isAppCommand,
       let client = clients[item.due.client], let link = sharedLink(of: client)
     else { return false }
-    context.budget.refund(client, for: item)
-    held.memory.remove(item.reply.count)
+    releaseBudget(of: item)
     retries.record(item.attempt, of: item.due)
     retries.deferCommand(
       item.due, item.command, of: client, on: link, isUnknown: reader.isWrite(item.command),

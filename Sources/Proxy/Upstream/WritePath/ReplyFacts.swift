@@ -34,6 +34,8 @@ struct ReplyFacts {
   var failoverWait: Milliseconds = 0
   /// Whether the write lease had ended when the reply arrived.
   var needsWriteLease = false
+  /// Whether it has a ``PopOffset``, and so stays held while a new master is asked about it.
+  var isMeasuredPop = false
   var progress = Progress()
 
   var isInSyncWrite: Bool { purpose == .write && replicas == .inSync }

@@ -2,7 +2,7 @@
 
 /// What happens to the reply to a write.
 enum ReplyVerdict: Equatable {
-  enum Reason { case staleView, replicas, fence, unverifiedMaster, writeLease }
+  enum Reason { case staleView, replicas, fence, unverifiedMaster, writeLease, lookup }
 
   /// What the client gets if its write is not confirmed.
   enum Fallback { case reply, uncertain, unreplicated }
@@ -20,6 +20,7 @@ extension WriteConditions {
   /// each round of the ``Barrier``, for each new view and on each tick.
   @inline(__always) func replyVerdict(_ reply: ReplyFacts, at now: Instant) -> ReplyVerdict {
     guard reply.generation == generation else {
+      if reply.isMeasuredPop, now < reply.latestEnd { return .hold(.lookup) }
       return .retry(otherwise: reply.content == .data ? .reply : .uncertain)
     }
     guard let reason = holdReason(reply) else { return .release }
