@@ -192,6 +192,10 @@ struct Budget {
     if !unfinished.contains(client.id) { unfinished.append(client.id) }
   }
 
+  func extendUnfinished(of client: Client, by length: Milliseconds) {
+    client.usage.unfinishedSinceMilliseconds? += length.count
+  }
+
   func requestEnded(_ client: Client) { client.usage.unfinishedSinceMilliseconds = nil }
 
   mutating func overdue(_ clients: SlotTable<Client>, at now: Int64) -> [Client] {

@@ -63,6 +63,11 @@ extension WorkerContext {
   /// spend, as in a blocking command, is not a wait for the master.
   func restartDeadline(of client: Client) { client.deadline.milliseconds = 0 }
 
+  func extendDeadlines(of client: Client, by length: Milliseconds) {
+    if client.deadline.milliseconds != 0 { client.deadline.milliseconds += length.count }
+    for run in client.sessionRuns.all { run.deadlineMilliseconds? += length.count }
+  }
+
   /// Makes a client's waits time out now.
   func expireDeadlines(of client: Client) {
     client.deadline.milliseconds = min(client.deadline.milliseconds, now)

@@ -8,6 +8,7 @@ struct Milliseconds: Comparable, ExpressibleByIntegerLiteral {
   init(integerLiteral count: Int64) { self.count = count }
 
   static func < (left: Self, right: Self) -> Bool { left.count < right.count }
+  static func += (left: inout Self, right: Self) { left = Self(left.count + right.count) }
 }
 
 /// A reading of the worker's monotonic clock.

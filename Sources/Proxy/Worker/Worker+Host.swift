@@ -25,6 +25,7 @@ extension Worker {
   /// This thread was certainly stalled. Requests and replies to writes wait until the control plane
   /// has verified the master again.
   public func stoodStill(nowMilliseconds: Int64) {
+    suspendTimeouts(until: nowMilliseconds)
     for upstream in router.upstreams {
       upstream.confirmStall(at: nowMilliseconds)
       masterChanged(upstream.view, at: upstream.id, nowMilliseconds: nowMilliseconds)

@@ -42,6 +42,22 @@ extension Worker {
     runResumeQueue()
   }
 
+  /// Leaves the time since the last event out of the running timeouts. This thread was stalled, so
+  /// what they wait for may be unread in a socket.
+  func suspendTimeouts(until end: Int64) {
+    let stall = Milliseconds(max(0, end - now))
+    context.now = end
+    for upstream in router.upstreams {
+      for link in upstream.pool.all { link.progressMilliseconds += stall.count }
+      upstream.held.extendTimeouts(by: stall)
+    }
+    for client in clients.all {
+      client.activeMilliseconds += stall.count
+      context.extendDeadlines(of: client, by: stall)
+      context.budget.extendUnfinished(of: client, by: stall)
+    }
+  }
+
   private func closeIdleClients() {
     let since = now - configuration.idleClientMilliseconds
     for client in clients.all

@@ -70,6 +70,13 @@ struct HeldReplies {
 
   mutating func append(_ reply: HeldReply) { items.append(reply) }
 
+  mutating func extendTimeouts(by length: Milliseconds) {
+    for index in items.indices {
+      items[index].facts.timeout += length
+      items[index].facts.failoverWait += length
+    }
+  }
+
   /// The new master has all of its predecessor's writes, so its replicas can confirm them.
   mutating func carryWritesOver(to generation: UInt64, at now: Int64) {
     for index in items.indices where items[index].facts.purpose == .write {
