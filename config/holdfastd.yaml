@@ -55,6 +55,10 @@ failover:
   # master too.
   #slowReads: fail
 
+  # Stop serving native sessions from a master that no other server has confirmed for this long,
+  # because it may lack recent logouts.
+  #sessionLeaseMilliseconds: 5000
+
 durability:
   # Acknowledge a write only when the replicas have it. Use this with two replicas per master.
   #mode: replicated

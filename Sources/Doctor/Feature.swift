@@ -31,7 +31,10 @@ package enum Feature: Sendable, CaseIterable {
     case .fastFailover, .repointing, .exactlyOnce: [(key, "true")]
     // Once lost hosts are replaced quickly, a long silence means that the process hangs.
     case .hostLoss:
-      [(key, "\(HostLossTiming.recommendedMilliseconds)"), ("failover.slowReads", "fail")]
+      [
+        (key, "\(HostLossTiming.recommendedMilliseconds)"), ("failover.slowReads", "fail"),
+        ("failover.sessionLeaseMilliseconds", "5000"),
+      ]
     // Stalled replicas get as long as a failover does by default.
     case .durability:
       [

@@ -277,6 +277,16 @@ extension KeyTable {
         + "See guides/host-loss.md in the manual."
     ),
     Field(
+      "sessionLeaseMilliseconds", \.gateway.proxy.sessionLeaseMilliseconds,
+      .milliseconds(0...3_600_000),
+      "Stop serving native sessions when neither a replica nor a majority has confirmed the master "
+        + "for this long, because it may lack recent logouts. 0 turns this off.",
+      details:
+        "5000, the recommended timeout of the servers, is a good value. A value below twice "
+        + "`hostLossMilliseconds` is raised to that. Logouts and plain reads continue. See "
+        + "guides/host-loss.md in the manual."
+    ),
+    Field(
       "repointReplicas", \.repointsReplicas, .flag,
       "In a fast failover or switchover, send `REPLICAOF` to the other "
         + "replicas before Sentinel does.",

@@ -23,6 +23,7 @@ extension Reader {
     checkCommands()
     checkDurability()
     checkHostLoss()
+    checkSessionLease()
     checkAddressMap()
   }
 
@@ -35,6 +36,17 @@ extension Reader {
       complain(about: key, "requires failover.fastFailover: true")
     } else if limit < HostLossTiming.recommendedMilliseconds {
       complain(about: key, "must be 0, or at least \(HostLossTiming.recommendedMilliseconds)")
+    }
+  }
+
+  private mutating func checkSessionLease() {
+    let key = "failover.sessionLeaseMilliseconds"
+    let length = settings.gateway.proxy.sessionLeaseMilliseconds
+    guard length > 0 else { return }
+    if settings.redis.address != nil {
+      complain(about: key, "requires Sentinel or a cluster; with redis.address, set it to 0")
+    } else if length < 1000 {
+      complain(about: key, "must be 0, or at least 1000")
     }
   }
 

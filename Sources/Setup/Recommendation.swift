@@ -198,6 +198,11 @@ extension Feature {
       ? ""
       : " With failover.slowReads: fail, a read or script that may have hung the master gets "
         + "UNCERTAIN instead of a retry."
+    let sessionLease: String =
+      previous.value(of: "failover.sessionLeaseMilliseconds") == "0"
+      ? ""
+      : " With failover.sessionLeaseMilliseconds, native sessions stop while no other server "
+        + "confirms the master."
     let silence: Int64 = previous.hostLossMilliseconds
     return switch self {
     case .fastFailover:
@@ -207,7 +212,7 @@ extension Feature {
     case .hostLoss:
       "replaces a master whose host is silent for \(silence) ms. Cost: a network outage or VM "
         + "pause of that length causes a failover, and every app host needs this setting."
-        + slowReads
+        + slowReads + sessionLease
     case .durability:
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."

@@ -77,6 +77,7 @@ struct RecommendedSetupTests {
           repointReplicas: true
           hostLossMilliseconds: 600
           slowReads: fail
+          sessionLeaseMilliseconds: 5000
         durability:
           mode: replicated
           replicas: in-sync

@@ -91,6 +91,47 @@ import Testing
     }
   }
 
+  // MARK: Session reads
+
+  private static let sessionRead = "SESSION.GET \(SessionCommandTests.id)"
+
+  @Test(arguments: [0, 5000] as [Int64], [false, true])
+  func sessionsAreNotReadFromAMasterThatIsCutOff(lease: Int64, detectsHostLoss: Bool) {
+    let shard = Shard {
+      $0.sessionLeaseMilliseconds = lease
+      if !detectsHostLoss { $0.hostLoss = nil }
+    }
+    let served = shard.send(Self.sessionRead, for: 50)
+    #expect(served.count == 1 && served != ["-NOMASTER"])
+    shard.acknowledging = []
+    _ = shard.run(for: 3000)
+    #expect(shard.send(Self.sessionRead, for: 2000) == served)
+    #expect(shard.send(Self.sessionRead, for: 3100) == (lease > 0 ? ["-NOMASTER"] : served))
+    #expect(shard.send("EXISTS queue", for: 10) == [":1"])
+    shard.hasMajority = true
+    #expect(shard.send(Self.sessionRead, for: 300) == served)
+  }
+
+  @Test(arguments: [false, true]) func flowingSessionReadsNeverWait(hasReplicas: Bool) {
+    let shard = Shard { $0.sessionLeaseMilliseconds = 2000 }
+    (shard.acknowledging, shard.hasMajority) = (hasReplicas ? [1, 2] : [], !hasReplicas)
+    let before = shard.roundCount
+    for _ in 0..<50 {
+      #expect(shard.rig.send(shard.client, Self.sessionRead).count == 1)
+      _ = shard.run(for: 100)
+    }
+    #expect(!hasReplicas || shard.roundCount - before <= 6 && shard.requestCount == 0)
+  }
+
+  @Test func aProvisionalMasterServesSessionsForOneLease() {
+    let shard = Shard { $0.sessionLeaseMilliseconds = 2000 }
+    shard.publish { ($0.generation, $0.state) = (2, .serving(isProvisional: true)) }
+    #expect(shard.send(Self.sessionRead, for: 2000).count == 1)
+    #expect(shard.send(Self.sessionRead, for: 1000).isEmpty)
+    shard.publish { $0.state = .serving(isProvisional: false) }
+    #expect(shard.run(for: 10).count == 1)
+  }
+
   // MARK: Renewal by replicas
 
   @Test func flowingWritesNeverWaitAndShareFewRounds() {

@@ -96,7 +96,8 @@ final class SessionRunner: WorkerComponent {
       hasLargeCalls
       ? linkAmongLargeCalls(client, position, run, call) : link ?? upstream.sessionLink(of: client)
     guard let link = chosen, upstream.isOpen(link), client.deferred.count == 0,
-      upstream.maySend(upstream.effect(ofNext: call, in: run), of: client)
+      upstream.maySend(upstream.effect(ofNext: call, in: run), of: client),
+      upstream.checkSessionLease(for: run)
     else {
       upstream.expectResumption(of: client)
       // This keeps the client's later commands from overtaking the call.
@@ -196,7 +197,10 @@ final class SessionRunner: WorkerComponent {
         guard let call = run.call else { continue }
         guard now < context.deadline(of: client, position), !route(client).view.isHopeless else {
           if !client.isInternal || client.origin == .callLane { route(client).meter.noMaster() }
-          let reason = route(client).pauseReason(of: client) ?? route(client).waitReason
+          let upstream = route(client)
+          let reason =
+            upstream.sessionLeaseReason(for: run) ?? upstream.pauseReason(of: client)
+            ?? upstream.waitReason
           advance(client, position, .error(ErrorReply.noMaster(reason)))
           continue
         }

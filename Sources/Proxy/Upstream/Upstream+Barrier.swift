@@ -12,6 +12,7 @@ extension Upstream {
     guard held.answered(reply, view, at: now) else { return askVoters() }
     if held.isReportDue { requestReplicaView() }
     releaseHeld()
+    resumeIfSessionLeaseIsRenewed()
     if wasGateClosed, !held.gate.isClosed { resumeRequests() }
     askReplicas()
   }

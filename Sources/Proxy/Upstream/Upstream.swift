@@ -52,6 +52,7 @@ final class Upstream: WorkerComponent {
   var lacksDescriptors = false
   /// Whether a write waits for ``HeldMemory``.
   var awaitsMemory = false
+  var awaitsSessionLease = false
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
   var waiters = WaitLists()
   var held: HeldReplies

@@ -95,6 +95,7 @@ extension Scenario.Settings {
       "failover.repointReplicas=\(repointsReplicas)",
       "durability.exactlyOnce=\(isExactlyOnce)",
       "failover.slowReads=\(retriesSlowReads ? "retry" : "fail")",
+      "failover.sessionLeaseMilliseconds=\(sessionLeaseMilliseconds)",
       "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
     if durability != .async {
       // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.

@@ -188,6 +188,7 @@ extension ProxyConfiguration {
     sparesMax = 2
     isExactlyOnce = settings.isExactlyOnce
     retriesSlowReads = settings.retriesSlowReads
+    sessionLeaseMilliseconds = settings.sessionLeaseMilliseconds
     hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     let timeout = settings.durabilityTimeoutMilliseconds
     durability =

@@ -29,6 +29,7 @@ extension Scenario.Settings {
     case (Feature.hostLoss.key, _, let limit?): hostLossMilliseconds = limit
     case (Feature.exactlyOnce.key, "true", _): isExactlyOnce = true
     case ("failover.slowReads", "fail", _): retriesSlowReads = false
+    case ("failover.sessionLeaseMilliseconds", _, let length?): sessionLeaseMilliseconds = length
     case (Feature.durability.key, "replicated", _): durability = .allReplicas
     case ("durability.replicas", "in-sync", _) where durability != .async:
       durability = .inSync(minReplicas: daemonDefaults.durability.minReplicas)

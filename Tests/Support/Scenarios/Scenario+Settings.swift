@@ -41,10 +41,11 @@ extension Scenario {
     package let waitMilliseconds: Int64
     package internal(set) var durabilityTimeoutMilliseconds: Int64 = 500
     package internal(set) var usesFastFailover = false
-    /// Above 0, this also turns on the write lease.
     package internal(set) var retriesSlowReads = true
     package internal(set) var isExactlyOnce = false
+    /// Above 0, this also turns on the write lease.
     package internal(set) var hostLossMilliseconds: Int64 = 0
+    package internal(set) var sessionLeaseMilliseconds: Int64 = 0
     package internal(set) var repointsReplicas = false
 
     static func drawn(_ mode: Mode, _ random: inout SeededGenerator) -> Self {

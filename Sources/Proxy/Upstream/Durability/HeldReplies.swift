@@ -16,10 +16,11 @@ struct HeldReplies {
   private var lag = ReplicaLag()
   private(set) var gate = ReplicaGate() { didSet { conditions.lacksReplicas = gate.isClosed } }
   var memory: HeldMemory { didSet { conditions.isMemoryFull = memory.isFull } }
-  private let hostLoss: HostLossTiming?
-  /// Nil without host loss detection.
-  private var writeLease: WriteLease? {
-    didSet { conditions.writeLease = writeLease?.term ?? .unlimited }
+  private let leaseTiming: HostLossTiming?
+  private let doWritesNeedLease: Bool
+  /// Nil if neither writes nor session reads need a lease.
+  private(set) var writeLease: WriteLease? {
+    didSet { if doWritesNeedLease { conditions.writeLease = writeLease?.term ?? .unlimited } }
   }
   /// Whether the current round began while the gate was closed.
   private var isProbing = false
@@ -33,13 +34,16 @@ struct HeldReplies {
 
   init(_ configuration: ProxyConfiguration) {
     memory = HeldMemory(configuration)
-    hostLoss = configuration.hostLoss
-    writeLease = hostLoss.map { WriteLease($0) }
+    // Session reads renew their lease when half of it is left.
+    let ofSessions = HostLossTiming(limitMilliseconds: configuration.sessionLeaseMilliseconds / 2)
+    leaseTiming = configuration.hostLoss ?? ofSessions
+    doWritesNeedLease = configuration.hostLoss != nil
+    writeLease = leaseTiming.map { WriteLease($0) }
     minReplicas = configuration.minReplicas
   }
 
   var isEmpty: Bool { items.isEmpty }
-  var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty || hostLoss != nil }
+  var needsBarrier: Bool { replicatedClients > 0 || !items.isEmpty || writeLease != nil }
   private var replication: ReplicationFacts { conditions.replication }
 
   mutating func follow(
@@ -49,7 +53,7 @@ struct HeldReplies {
     gate.follow(view, after: previous, minReplicas: minReplicas, at: now)
     if view.generation != previous.generation {
       (lag, conditions.isUnresponsive) = (ReplicaLag(), false)
-      writeLease = hostLoss.map { WriteLease($0, isSuccessor: previous.address != nil) }
+      writeLease = leaseTiming.map { WriteLease($0, isSuccessor: previous.address != nil) }
     }
     writeLease?.follow(view, at: Instant(now))
     if view.roster != previous.roster { barrier.requirementsChanged() }
@@ -131,9 +135,10 @@ struct HeldReplies {
   }
 
   mutating func wantWriteLease(at now: Instant) { writeLease?.want(at: now) }
+  mutating func wantSessionLease(at now: Instant) { writeLease?.wantForSessions(at: now) }
 
   mutating func shouldAskVoters(_ view: MasterView, at now: Instant) -> Bool {
-    guard conditions.writeLease.isRenewalDue(at: now) else { return false }
+    guard writeLease?.term.isRenewalDue(at: now) == true else { return false }
     let since = writeLeaseAwaitedSince(at: now)
     return writeLease?.shouldAskVoters(awaitedSince: since, view, at: now) ?? false
   }

@@ -5,7 +5,7 @@ import Failover
 ///
 /// A promotable replica renews it by confirming a round of the ``Barrier``. If none does, a
 /// majority of the voters renews it through the view. Either counts from when it was asked, so a
-/// late answer or a stall cannot extend it. Only writes cause renewals.
+/// late answer or a stall cannot extend it. Only writes and session reads cause renewals.
 struct WriteLease {
   enum Term: Equatable {
     /// The write lease is off, or nothing could replace or confirm the master.
@@ -46,6 +46,10 @@ struct WriteLease {
   private var confirmedAt: Instant?
   /// When a write was last sent while a renewal was due.
   private var wantedAt: Instant?
+  /// Since when a session read has wanted the renewal that is due.
+  private var readWantedSince: Instant?
+  /// When the master was first used, if that was before a majority had confirmed it.
+  private var provisionalSince: Instant?
   private var votersAskedAt: Instant?
 
   init(_ timing: HostLossTiming, isSuccessor: Bool = false) {
@@ -60,10 +64,21 @@ struct WriteLease {
       ?? .unconfirmed
   }
 
+  /// The same confirmations allow session reads, for a longer time.
+  func sessionTerm(lasting wanted: Milliseconds) -> Term {
+    // No renewal would start while the write lease has plenty of time left.
+    let length = max(wanted, Milliseconds(3 * self.length.count))
+    guard isNeeded || provisionalSince != nil else { return .unlimited }
+    return (confirmedAt ?? provisionalSince).map {
+      .running(renewal: $0 + Milliseconds(length.count / 2), end: $0 + length)
+    } ?? .unconfirmed
+  }
+
   /// Applies a view of the same master.
   mutating func follow(_ view: MasterView, at now: Instant) {
     // Nothing can confirm a provisional master yet, and a fence follows if that takes too long.
     isNeeded = view.mayBeReplaced && !view.isProvisional
+    if view.isServing { provisionalSince = view.isProvisional ? provisionalSince ?? now : nil }
     if view.confirmedMilliseconds > confirmedAt?.milliseconds ?? .min {
       replicas.votersConfirmed()
       renew(from: Instant(view.confirmedMilliseconds))
@@ -75,10 +90,16 @@ struct WriteLease {
     }
   }
 
-  private mutating func renew(from time: Instant) { confirmedAt = max(confirmedAt ?? time, time) }
+  private mutating func renew(from time: Instant) {
+    (confirmedAt, readWantedSince) = (max(confirmedAt ?? time, time), nil)
+  }
 
   /// A write is sent while a renewal is due.
   mutating func want(at now: Instant) { wantedAt = now }
+
+  mutating func wantForSessions(at now: Instant) {
+    (wantedAt, readWantedSince) = (now, readWantedSince ?? now)
+  }
 
   private func isWanted(at now: Instant) -> Bool {
     term.isRenewalDue(at: now) && now.isWithin(renewalInterval, of: wantedAt)
@@ -118,7 +139,7 @@ struct WriteLease {
       !now.isWithin(Self.requestInterval, of: votersAskedAt),
       // The barrier's connection may be down, or its `WAIT` may be one for more replicas.
       view.availableReplicaCount == 0 || replicas.hasRoundFailed || replicas.awaitsVoters(at: now)
-        || (now - (awaitedSince ?? now)).count > Barrier.sliceMilliseconds
+        || (now - (awaitedSince ?? readWantedSince ?? now)).count > Barrier.sliceMilliseconds
     else { return false }
     votersAskedAt = now
     return true

@@ -62,6 +62,8 @@ struct Deployment {
         configuration.isExactlyOnce = true
       case ("failover.slowReads", "fail"):
         configuration.retriesSlowReads = false
+      case ("failover.sessionLeaseMilliseconds", let length):
+        configuration.sessionLeaseMilliseconds = Int64(length) ?? 0
       case (Feature.durability.key, "replicated"):
         configuration.durability = .replicated(.all, timeoutMilliseconds: 1000)
       case ("durability.timeoutMilliseconds", let timeout):
