@@ -66,7 +66,7 @@ durability:
   #replicas: in-sync
   # Wait for stalled replicas as long as for a failover.
   #timeoutMilliseconds: 15000
-  # Retry the non-idempotent writes that a new master lacks.
+  # Retry the writes that a new master lacks, and run none twice.
   #exactlyOnce: true
 
 metrics:

@@ -342,7 +342,7 @@ extension KeyTable {
         + "`in-sync`, it applies only if fewer than `minReplicas` confirm the write."),
     Field(
       "exactlyOnce", \.exactlyOnce, .flag,
-      "Retry non-idempotent writes that a new master lacks, instead of replying `UNCERTAIN`.",
+      "After a lost connection, retry the writes that the master provably lacks, and no others.",
       details: "Applies to replicated writes. Requires Redis 7.0."),
   ]
 
@@ -354,6 +354,7 @@ extension KeyTable {
       details:
         "`standard` retries commands whose effect is idempotent, even if the second reply may "
         + "differ. `strict` retries only reads and commands such as `SET` that do not depend on "
-        + "existing data.",
+        + "existing data. With `durability.exactlyOnce`, nothing runs twice, and `standard` only "
+        + "allows that second reply to replace a lost one.",
       isAdvanced: true)
 }

@@ -217,8 +217,8 @@ extension Feature {
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."
     case .exactlyOnce:
-      "retries the counters, pushes, scripts and transactions that a failover interrupts. Cost: "
-        + "more CPU for those writes, and the key \(stamps)."
+      "retries the writes that a failover has discarded, and runs none twice. Cost: "
+        + "more CPU for writes, and the key \(stamps)."
     }
   }
 }
