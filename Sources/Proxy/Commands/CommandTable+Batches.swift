@@ -10,7 +10,7 @@ extension CommandRow {
 
   /// Whether it can share a transaction with other commands without any client noticing.
   ///
-  /// From Redis 7.2, the clock stands still in a transaction (`server.c`, `enterExecutionUnit`), and
+  /// From Redis 7.2, the clock is frozen in a transaction (`server.c`, `enterExecutionUnit`), and
   /// all versions serve blocked clients only after it (`processCommand`). That rules out scripts,
   /// slow commands, and writes that can create a list or sorted set or add to a stream.
   var isBatchable: Bool { isLookup || Self.batchableWrites.contains(name) }

@@ -6,7 +6,7 @@ import RESP
 struct SecondReply {
   /// A read that fails if the key has the wrong type for the write.
   private(set) var read: [UInt8]?
-  /// Nil if the reply is that of ``read``.
+  /// Nil if the reply follows from that of ``read``.
   private(set) var constant: RESPValue?
 
   /// Returns nil if the reply is not known, or if Redis may have rejected the arguments.
@@ -28,7 +28,7 @@ struct SecondReply {
     case "MSET" where !count.isMultiple(of: 2): constant = ok
     case "DEL", "UNLINK", "PERSIST": constant = zero
     case _ where table.facts(index).rule == .expire && arguments.isExpiry(2):
-      read = reading("EXISTS")
+      read = reading("PTTL")
     case "GETEX" where count == 3 || count == 4 && arguments.isExpiry(3): read = reading("GET")
     case "HMSET" where count.isMultiple(of: 2): (read, constant) = (reading("HLEN"), ok)
     case "HSET" where count.isMultiple(of: 2), "HDEL": (read, constant) = (reading("HLEN"), zero)
@@ -41,9 +41,15 @@ struct SecondReply {
     }
   }
 
-  /// Returns nil if ``read`` has failed.
+  /// Returns nil if the reply to ``read`` suggests that the write had no effect.
   func value(after reply: RESPValue) -> RESPValue? {
-    if case .error = reply { nil } else { constant ?? reply }
+    switch (reply, constant) {
+    case (.error, _): nil
+    case (_, let constant?): constant
+    // `PTTL` is -2 for a missing key, and -1 for a key that the expiry has missed.
+    case (.integer(let ttl), nil): ttl == -1 ? nil : .integer(ttl == -2 ? 0 : 1)
+    default: reply
+    }
   }
 }
 

@@ -36,7 +36,7 @@ extension Upstream {
       + "(failover.sessionLeaseMilliseconds)"
   }
 
-  /// A revocation admits nobody, a command that has begun to write must finish, and a call with a
+  /// A revocation grants no access, a command that has begun to write must finish, and a call with a
   /// fallback does not wait for its shard.
   private func needsSessionLease(_ run: SessionRun) -> Bool {
     if case .part(let part) = run.purpose, part.fallback != nil { return false }

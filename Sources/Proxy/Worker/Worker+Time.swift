@@ -48,7 +48,10 @@ extension Worker {
     let stall = Milliseconds(max(0, end - now))
     context.now = end
     for upstream in router.upstreams {
-      for link in upstream.pool.all { link.progressMilliseconds += stall.count }
+      for link in upstream.pool.all {
+        link.progressMilliseconds += stall.count
+        link.deferred.extendDeadlines(by: stall)
+      }
       upstream.held.extendTimeouts(by: stall)
     }
     for client in clients.all {

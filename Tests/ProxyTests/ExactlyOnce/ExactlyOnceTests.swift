@@ -52,6 +52,20 @@ import Testing
     #expect(simulation.violations.contains { $0.hasSuffix("ran twice") })
   }
 
+  /// Redis can refuse a stamp although it would accept the write, as it does at `maxmemory`.
+  @Test(arguments: [false, true], [false, true])
+  func aRefusedStampDoesNotReorderAPipeline(isCluster: Bool, usesWriteLink: Bool) {
+    let shard = StampedShard(isCluster: isCluster)
+    let (rig, client) = (shard.rig, shard.rig.connect())
+    for _ in 0..<3 where usesWriteLink { rig.send(client, "SET warm 1") }
+    shard.master.forbidden = ["zadd"]
+    for command in ["RPUSH jobs job", "DEL jobs"] {
+      rig.push(client, command)
+      rig.endIteration()
+    }
+    #expect(shard.replies(to: client) == [":1", ":1"])
+  }
+
   @Test(arguments: [["PUBLISH c m"], ["MULTI", "PUBLISH c m", "EXEC"]])
   func aMessageIsNeverPublishedAgain(commands: [String]) {
     let old = JournaledMaster(number: 0)

@@ -48,8 +48,8 @@ final class JournaledMaster: FakeCommands {
     if command.starts(with: ["SET", "register"]) {
       server.store.values[0, default: [:]][Self.registerLog, default: ""] += command[2]
     }
-    if command[0] == "EXISTS" {
-      connection.outbox.writeInteger(data[0]?[command[1]] == nil ? 0 : 1)
+    if let missing: Int64 = ["EXISTS": 0, "PTTL": -2][command[0]] {
+      connection.outbox.writeInteger(data[0]?[command[1]] == nil ? missing : 1)
       return true
     }
     // A cluster's barrier.

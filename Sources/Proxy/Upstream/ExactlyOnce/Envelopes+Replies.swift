@@ -91,6 +91,20 @@ extension Envelopes {
 
   private func end(_ link: Link, _ wire: Wire) {
     wire.envelope = nil
-    if link.wire === wire, link.queue.unsentBytes > 0 { context.outbox.queue(link) }
+    resumeSending(link, wire)
+  }
+
+  /// Continues with the unsent commands if all envelopes are answered.
+  func resumeSending(_ link: Link, _ wire: Wire) {
+    guard !wire.hasEnvelopes, link.wire === wire else { return }
+    defer { wire.hasAbortedWrite = false }
+    guard link.queue.unsentBytes > 0 else { return }
+    let wouldOvertake =
+      wire.hasAbortedWrite
+      && link.queue.entries[link.queue.firstUnsent.index...].contains {
+        link.deferred.firstPosition(of: $0.client) != nil
+      }
+    // Closing the link defers them behind the aborted writes.
+    if wouldOvertake { upstream.closeLink(link, event: nil) } else { context.outbox.queue(link) }
   }
 }

@@ -61,12 +61,14 @@ extension Envelopes {
     case .aborted(isDemoted: false):
       // Without a writer, the retry has no envelope and gets Redis' own reply.
       discardWriter(of: stamp)
+      wire.hasAbortedWrite = true
       if !upstream.errorHandler.deferFirst(link, retryMilliseconds: now) { deliver(reply) }
     case .broken:
       distrust(wire.singleEnvelopes.stamps)
       upstream.closeLink(link, event: .closed)
     }
     wire.singleEnvelopes.remove(write)
+    resumeSending(link, wire)
   }
 
   /// Whatever made one stamp fail can also affect those that were sent behind it.

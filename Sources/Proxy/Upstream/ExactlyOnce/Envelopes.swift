@@ -19,6 +19,8 @@ struct Envelopes: UpstreamComponent {
     var droppedCount = 0
     /// Commands that aborted an envelope. They are not batched again, so they get Redis' own error.
     var refused: Set<UInt64> = []
+    /// Whether one of the ``SingleEnvelopes`` was aborted since all envelopes were last answered.
+    var hasAbortedWrite = false
     /// Bytes that were taken from the queue, and that the connection has not accepted yet.
     var output: ArraySlice<UInt8> = []
     /// How many of the queue's next bytes are sent unchanged, and what is added after them.
@@ -55,7 +57,7 @@ struct Envelopes: UpstreamComponent {
         (wire.output, wire.trailer) = (wire.trailer[...], [])
         continue
       }
-      guard wire.envelope == nil, link.queue.unsentBytes > 0 else { return true }
+      guard link.queue.unsentBytes > 0, !mustAwaitReplies(link, wire) else { return true }
       wire.bareByteCount = link.queue.unsentBytes
       guard configuration.isExactlyOnce else { continue }
       if link.isShared {
@@ -65,6 +67,13 @@ struct Envelopes: UpstreamComponent {
         upstream.heldPops.measure(on: link, wire)
       }
     }
+  }
+
+  /// A write without a stamp could succeed after an earlier one was aborted because of its stamp.
+  private func mustAwaitReplies(_ link: Link, _ wire: Wire) -> Bool {
+    wire.envelope != nil
+      || wire.hasEnvelopes
+        && upstream.stampState.registries[link.prepared.database]?.hasWriter != true
   }
 
   private func wrapWrites(_ link: Link, _ wire: Wire) {

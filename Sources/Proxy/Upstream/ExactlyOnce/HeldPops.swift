@@ -3,14 +3,16 @@ import DequeModule
 import Failover
 import RESP
 
-/// Keeps a blocked worker from getting a job whose pop a failover has discarded. The job is still in
-/// its queue, or is pushed again, so it would be delivered twice. In doubt, the worker gets it.
+/// Keeps a blocked worker from getting a job whose pop a failover has discarded. A durably pushed job
+/// is still queued or is pushed again, so it would arrive twice. In doubt, the worker gets it.
 struct HeldPops: UpstreamComponent {
   let upstream: Upstream
 
   /// Adds ``PopOffset/read`` to a dedicated link's output, if that ends with a blocking pop.
   func measure(on link: Link, _ wire: Envelopes.Wire) {
-    guard wire.pop == nil, let entry = link.queue.entries.last, entry.kind == .client,
+    // An asynchronous producer does not push again, so its job may exist only in the reply.
+    guard configuration.durability != .async, wire.pop == nil, let entry = link.queue.entries.last,
+      entry.kind == .client,
       entry.byteCount <= link.queue.unsentBytes,
       link.queue.unsentBytes <= PopOffset.commandBytesMax,
       let client = clients[entry.client], client.usesStamps, !client.pinned.hasState,
@@ -25,7 +27,8 @@ struct HeldPops: UpstreamComponent {
   /// Returns whether a reply was that to ``PopOffset/read``. The link may have been released since.
   func receive(_ reply: UnsafeRawBufferPointer, on link: Link) -> Bool {
     guard let pop = link.wire?.pop, link.queue.answeredCount > pop.number else { return false }
-    pop.receive(reply, at: Instant(now))
+    // After a stall, replies are read together although they did not arrive together.
+    if upstream.stall.isCertain != true { pop.receive(reply, at: Instant(now)) }
     link.wire?.pop = nil
     return true
   }

@@ -33,7 +33,7 @@ final class PopOffset {
   func receive(_ reply: UnsafeRawBufferPointer, at now: Instant) {
     guard answered == now, let progress = ReplicationProgress(reply),
       let acknowledged = progress.replicas.compactMap(\.offset).max(),
-      acknowledged <= progress.offset,
+      acknowledged < progress.offset,
       let id = RESPValue(reply: reply)?.infoField("master_replid")
     else { return }
     bound = (id, acknowledged + min(progress.offset - acknowledged, Self.wakeAndPopBytesMin))

@@ -53,6 +53,8 @@ struct StampRegistry {
 
   init(database: Int) { self.database = database }
 
+  var hasWriter: Bool { current != nil }
+
   func dueTask(at now: Int64) -> Task? {
     if now >= registerAt { return .register }
     let interval = isUsedSinceCheck ? Self.busyCheckMilliseconds : Self.idleCheckMilliseconds

@@ -12,7 +12,7 @@ struct DeferredCommand {
   /// Whether it may have been executed. If so, it is `UNCERTAIN` unless its old connection is
   /// killed.
   let isUnknown: Bool
-  let deadlineMilliseconds: Int64
+  fileprivate(set) var deadlineMilliseconds: Int64
   /// Whether it waits for Redis to stop rejecting it, and not just for a connection or a script.
   let isPaused: Bool
   fileprivate(set) var retryMilliseconds: Int64
@@ -109,6 +109,14 @@ struct DeferredQueue {
   }
 
   func firstPosition(of client: ClientID) -> UInt64? { lists[client]?.first?.due.position }
+
+  mutating func extendDeadlines(by length: Milliseconds) {
+    for client in clients {
+      for index in commands(of: client).indices {
+        lists[client]?[index].deadlineMilliseconds += length.count
+      }
+    }
+  }
 
   mutating func retryLocks(_ retryMilliseconds: (DeferredCommand) -> Int64) {
     for client in clients {
