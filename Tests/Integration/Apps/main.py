@@ -14,7 +14,7 @@ import sys
 
 from app import topology
 from client import Failure
-from cluster_topology import ClusterTopology
+from generated import GeneratedCluster, GeneratedSentinel
 from installer import INSTALL_HELP, install_dependencies
 from scenario import Journey
 
@@ -47,7 +47,7 @@ class AppDeployment:
 class Run:
     def __init__(self, deployment):
         self.deployment, self.apps, self.has_failed = deployment, [], False
-        self.is_cluster = isinstance(deployment, ClusterTopology)
+        self.is_cluster = isinstance(deployment, GeneratedCluster)
 
     def each(self, what, action):
         """Returns each app's result, and leaves out the apps that have failed."""
@@ -82,7 +82,7 @@ class Run:
         self.each("start", lambda app: (app.prepare(), *map(app.start, app.deployment.sockets)))
         self.deployment.start_replicated()
         # The wait outlasts a split vote among the sentinels, but not the drivers' timeout.
-        self.deployment.settings = [*self.deployment.recommended_settings(), "failover.waitMilliseconds=24000"]
+        self.deployment.settings = ["failover.waitMilliseconds=24000"]
 
     def check(self, app):
         # Even idle daemons use CPU time, so they start as late as possible.
@@ -102,7 +102,8 @@ class Run:
         if self.is_cluster:
             deployment.gather_sessions("*:")
             command += ["--master", f"{topology.HOST}:{deployment.shards[0].master}"]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False,
+                                env=topology.without_server_variable(os.environ))
         if result.returncode:
             raise RuntimeError(f"the switchover failed:\n{result.stdout}{result.stderr}")
         deployment.adopt_new_master()
@@ -141,7 +142,7 @@ def main():
     if options.install:
         return install_dependencies(os.path.join(HERE, name) for name in options.apps or names)
 
-    run = Run(ClusterTopology() if options.cluster else topology.Topology())
+    run = Run(GeneratedCluster() if options.cluster else GeneratedSentinel())
     with contextlib.ExitStack() as stack:
         for name in options.apps or names:
             run.install(name, stack)

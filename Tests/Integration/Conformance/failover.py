@@ -8,7 +8,7 @@ import functools
 import threading
 
 from browser import Failure, expect
-from lab import ClusterTopology, Site, topology
+from lab import Site, generated, topology
 
 NAME = "a killed master and a daemon restart cost nothing"
 
@@ -41,7 +41,7 @@ def wait_for_progress(visitors):
 def faults(deployment, progress):
     """The steps between the visitors' first requests and the restart of the daemon."""
     crash = [deployment.kill_master, deployment.wait_for_new_master, progress]
-    if not isinstance(deployment, ClusterTopology):
+    if not isinstance(deployment, generated.GeneratedCluster):
         return crash
     return [deployment.gather_sessions, progress, *crash, deployment.restart_killed_master, progress,
             deployment.reshard, progress]
@@ -49,7 +49,7 @@ def faults(deployment, progress):
 
 def run(lab, frameworks):
     """Returns each framework's failure, or None."""
-    deployment = ClusterTopology() if lab.is_cluster else topology.Topology()
+    deployment = generated.deployment(lab.is_cluster)
     deployment.keeps_connections = False
     with contextlib.ExitStack() as stack:
         stack.callback(deployment.stop)

@@ -11,47 +11,43 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../Drivers"))
+import generated
 import topology
 from browser import Browser, Failure
-from cluster_topology import ClusterTopology
 from relay import Relay
 
 
 class Lab:
-    """One Redis or one cluster with a daemon, a second daemon whose Redis is down, and a relay that never replies."""
+    """A generated deployment with a daemon, a second daemon whose Redis is down, and a relay that never replies."""
 
     def __init__(self, is_cluster):
         self.is_cluster = is_cluster
-        self.processes = ClusterTopology() if is_cluster else topology.Topology(plain=True)
+        self.processes = generated.deployment(is_cluster)
         self.folder = self.processes.folder
         self.password = secrets.token_hex(12)
         with open(os.open(self.path("password"), os.O_CREAT | os.O_WRONLY, 0o600), "w", encoding="ascii") as file:
             file.write(self.password)
-        if is_cluster:
-            self.processes.start_replicated()
-            # The frameworks' previous stores select databases other than 0, which a cluster does not have.
-            addresses = self.processes.seeds
-            settings = [*self.processes.recommended_settings(), "cluster.databases=fold"]
-        else:
-            _, redis_port = self.processes._redis("redis")
-            addresses, settings = f"127.0.0.1:{redis_port}", []
+        # Building the apps can starve the servers. The failover scenario has its own deployment.
+        self.processes.down_after_milliseconds = 30_000
+        self.processes.start_replicated()
+        # The frameworks' previous stores select databases other than 0, which a cluster does not have.
+        settings = ["cluster.databases=fold"] if is_cluster else []
         self.tcp_port = self.processes.free_port()
-        self.socket = self._daemon("daemon", addresses, f"tcp.address=127.0.0.1:{self.tcp_port}",
+        self.socket = self._daemon("daemon", self.processes.backend_options(), f"tcp.address=127.0.0.1:{self.tcp_port}",
                                    f"tcp.passwordFile={self.path('password')}", *settings)
         topology.wait_until("the daemon", lambda: topology.ask(self.socket, "SET", "ready", 1, "EX", 60))
-        self.masterless = self._daemon(
-            "masterless", f"127.0.0.1:{self.processes.free_port()}", "failover.waitMilliseconds=0")
+        unreachable = ["--cluster" if is_cluster else "--redis", f"127.0.0.1:{self.processes.free_port()}"]
+        self.masterless = self._daemon("masterless", unreachable, "failover.waitMilliseconds=0")
         self.silent = Relay(self.path("silent.sock"), self.socket, answers=False)
 
     def path(self, name):
         return os.path.join(self.folder, name)
 
-    def _daemon(self, name, addresses, *settings):
+    def _daemon(self, name, backend, *settings):
         path = self.path(f"{name}.sock")
-        backend = "--cluster" if self.is_cluster else "--redis"
         options = [word for setting in settings for word in ("--set", setting)]
         self.processes.run(name, topology.holdfastd_program(),
-                           ["holdfastd", "--listen", path, backend, addresses, *options],
+                           ["holdfastd", "--listen", path, *backend, *options],
                            env={name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")})
         topology.wait_until(f"the socket of {name}", lambda: os.path.exists(path))
         return path

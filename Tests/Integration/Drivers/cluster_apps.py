@@ -6,7 +6,7 @@
 --all   also the job queues that only the long tier runs
 NAME    only the apps whose name contains it
 
-Each app and its holdfastd are configured from the app's page in the manual, on top of the recommended setup.
+Each app and its holdfastd are configured from the app's page in the manual, on top of the generated files.
 cluster_oracle.py judges the results. An app is a program in cluster_apps/, which takes one of these arguments:
 
     work    run the queue's worker; a cache has none
@@ -28,9 +28,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+import recipes
 import topology
 from cluster_oracle import History, Limits, Phase
-from cluster_topology import ClusterTopology
+from generated import GeneratedCluster
 from manual import Section
 from process_lab import Process, ProcessLab, poll
 from replica_log import ReplicaLog
@@ -41,7 +42,7 @@ OPERATIONS_PER_STEP, PAUSE_SECONDS = (10, 0.05) if topology.IS_LONG_TIER else (4
 WAIT_SECONDS = 90.0
 
 
-class Lab(ProcessLab, ClusterTopology):
+class Lab(ProcessLab, GeneratedCluster):
     def __init__(self) -> None:
         super().__init__(passwords={})
         self.replica_log = ReplicaLog(self)
@@ -108,7 +109,6 @@ class RunningApp:
             "PYTHONPATH": str(PROGRAMS), "APP_PAUSE_SECONDS": str(PAUSE_SECONDS), "PYTHONUNBUFFERED": "1"}
         self.processes: list[Process] = []
         self.failures: list[str] = []
-        self.was_restarted = False
         self.worker = self.start("work") if app.tag else None
         self.load = self.start("load")
 
@@ -136,13 +136,8 @@ class RunningApp:
         with self.events.open("a") as file:
             file.write(f"phase {phase}\n")
 
-    def supervise(self, phase: Phase) -> None:
-        """The manual allows a worker to exit on UNCERTAIN, which only the crash can cause."""
-        if self.worker is None or self.worker.poll() is None:
-            return
-        if phase == Phase.CRASH and not self.was_restarted and "UNCERTAIN" in self.log("work"):
-            self.worker, self.was_restarted = self.start("work"), True
-        else:
+    def check_for_exit(self, phase: Phase) -> None:
+        if self.worker and self.worker.poll() is not None:
             self.failures.append(f"{phase}: the worker exited with status {self.worker.returncode}")
 
     def report(self) -> None:
@@ -151,8 +146,7 @@ class RunningApp:
         if "CROSSSLOT" in self.log("work") or "CrossSlot" in self.log("work"):
             self.failures.append("the worker logged CROSSSLOT")
         version = "-" if self.failures else self.log("check").splitlines()[-1]
-        print(f"{'FAIL' if self.failures else 'PASS':8}{self.app.name:30}{version:10}{history.summary()}"
-              + ("; known issue: the worker exited on UNCERTAIN and was restarted" if self.was_restarted else ""))
+        print(f"{'FAIL' if self.failures else 'PASS':8}{self.app.name:30}{version:10}{history.summary()}")
         for failure in self.failures:
             print(f"   {failure}")
         for mode in ("work", "load", "check") if self.failures else ():
@@ -173,7 +167,7 @@ class Test:
 
         def is_met() -> bool:
             for each in self.healthy():
-                each.supervise(self.phase)
+                each.check_for_exit(self.phase)
             pending[:] = [each for each in pending if not each.failures and not condition(each)]
             return not pending
         try:
@@ -229,7 +223,7 @@ class Test:
 
 
 def run(apps: list[App], reshards: bool) -> int:
-    """Runs the apps on one cluster, and returns how many failed."""
+    """Runs the apps and then the other recipes on one cluster, and returns how many failed."""
     tags = [app.tag for app in apps if app.tag]
     with Lab() as lab, contextlib.ExitStack() as cleanup:
         lab.start_replicated()
@@ -238,9 +232,7 @@ def run(apps: list[App], reshards: bool) -> int:
         # Apps share a daemon only if their pages ask for the same settings.
         daemons = {settings: f"holdfastd{number}"
                    for number, settings in enumerate(sorted({app.daemon_settings for app in apps}))}
-        recommended = lab.recommended_settings()
-        sockets = {settings: lab.start_holdfastd(name, [*recommended, *settings]).socket
-                   for settings, name in daemons.items()}
+        sockets = {settings: lab.start_holdfastd(name, settings).socket for settings, name in daemons.items()}
         running = []
         for app in apps:
             running.append(RunningApp(app, lab, sockets[app.daemon_settings]))
@@ -251,7 +243,12 @@ def run(apps: list[App], reshards: bool) -> int:
         failed = [each.app for each in running if each.failures]
         for settings in {app.daemon_settings for app in failed}:
             print(f"holdfastd with {', '.join(settings)}:\n{lab.log_of(daemons[settings], 40)}")
-    return len(failed)
+        # The recipes flush the cluster, so the apps must have ended.
+        cleanup.close()
+        failures = recipes.failures(lab)
+        for failure in failures:
+            print(f"{'FAIL':8}{failure}")
+    return len(failed) + len(failures)
 
 
 def main() -> int:
@@ -267,7 +264,7 @@ def main() -> int:
     for reshards in (True, False):
         if group := [app for app in apps if app.allows_resharding == reshards]:
             failed += run(group, reshards)
-    print(f"{len(apps) - failed} passed, {failed} failed")
+    print(f"{len(apps)} apps and {len(recipes.RECIPES)} recipes, {failed} failed")
     return 1 if failed else 0
 
 

@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
-import resp
 import topology
 from topology import HOST
 
@@ -20,7 +19,7 @@ MIGRATION_STAGE_SECONDS = 1.0
 
 
 def ask(port: int, *command: object) -> Any:
-    with resp.Connection((HOST, port), timeout=30.0) as connection:
+    with topology.connect((HOST, port), timeout=30.0) as connection:
         return connection.call(*command)
 
 
@@ -42,7 +41,7 @@ class Shard:
         """A replica reports a working link before its master streams to it, so only a confirmed write is proof."""
         keys = (b"replicated:%d" % number for number in itertools.count())
         key = next(key for key in keys if binascii.crc_hqx(key, 0) % SLOT_COUNT in self.slots)
-        with resp.Connection((HOST, self.master), timeout=30.0) as connection:
+        with topology.connect((HOST, self.master), timeout=30.0) as connection:
             count = len(self.replicas)
             return connection.pipeline([("SET", key, ""), ("DEL", key), ("WAIT", count, 500)]) == [b"OK", 1, count]
 
@@ -194,10 +193,12 @@ class ClusterTopology(topology.Topology):
             ask(target.master, "CLUSTER", "SETSLOT", slot, "IMPORTING", source_id)
             ask(source.master, "CLUSTER", "SETSLOT", slot, "MIGRATING", target_id)
         time.sleep(MIGRATION_STAGE_SECONDS)
+        login = topology.logins.get((HOST, target.master))
+        options = ("AUTH2", *login) if login else ()
         for slot in slots:
             # This ends because a migrating slot gets no new keys at its source.
             while keys := ask(source.master, "CLUSTER", "GETKEYSINSLOT", slot, 100):
-                ask(source.master, "MIGRATE", HOST, target.master, "", 0, 20_000, "KEYS", *keys)
+                ask(source.master, "MIGRATE", HOST, target.master, "", 0, 20_000, *options, "KEYS", *keys)
         time.sleep(MIGRATION_STAGE_SECONDS)
         # The target comes first. Otherwise the two nodes would redirect to each other.
         for shard in (target, source, *(each for each in self.shards if each not in (target, source))):

@@ -34,7 +34,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 
-import resp
+import generated
 import table
 import topology
 from cluster_topology import ClusterTopology
@@ -127,6 +127,8 @@ def all_drivers():
         python("RQ", "rq_jobs"),
         # Its broker and its results have a connection each.
         replace(python("Celery", "celery_tasks"), restart_errors=2),
+        python("Socket.IO", "socketio_chat"),
+        python("rate limiter", "rate_limiter"),
         php("phpredis", "phpredis"),
         php("phpredis sessions", "phpredis_sessions"),
         php("phpredis sessions, locking", "phpredis_sessions", DRIVER_LOCKING="1"),
@@ -346,7 +348,7 @@ def judge_restart(driver, text):
 
 def missing(expected, address):
     keys, lost = list(expected), []
-    with resp.Connection(address, database=1) as connection:
+    with topology.connect(address, database=1) as connection:
         for first in range(0, len(keys), 500):
             chunk = keys[first:first + 500]
             replies = connection.pipeline([command for key in chunk
@@ -376,7 +378,7 @@ def report(driver):
 
 def start_topology(plain, cluster, tolerates_stalls=False):
     """One whose restart closes connections, as in a container: drivers must find their way back by themselves."""
-    lab = ClusterTopology() if cluster else topology.Topology(plain)
+    lab = topology.Topology(plain=True) if plain else generated.deployment(cluster)
     if cluster:
         lab.settings += CLUSTER_SETTINGS
     lab.keeps_connections = False

@@ -101,7 +101,8 @@ install_all_clients() {
   want_other_clients
   install_quick_clients
   install_venv "$venv" \
-    redis hiredis Django django-redis Flask-Session starsessions starlette httpx2 rq 'celery[redis]' gunicorn &
+    redis hiredis Django django-redis Flask-Session starsessions starlette httpx2 rq 'celery[redis]' gunicorn \
+    'python-socketio[client]' &
   # arq needs an older redis-py than the others.
   install_venv "$cache/venv-arq" arq
   unpack_web_servers

@@ -92,10 +92,13 @@ class ProcessLab(topology.Topology):
         for section, password in self.passwords.items():
             settings += [f"{section}.username=holdfast",
                          f"{section}.passwordFile={self.write(f'{name}.{section}-password', password)}"]
-        # An empty file keeps out the configuration of a Holdfast that is installed on this machine.
+        options = self.backend_options()
+        if "--config" not in options:
+            # An empty file keeps out the configuration of a Holdfast that is installed on this machine.
+            options = ["--config", self.write(f"{name}.yaml", ""), *options]
         return self.start_proxy(name, [
-            topology.holdfastd_program(), "--config", self.write(f"{name}.yaml", ""), "--listen", self.socket_of(name),
-            *self.backend_options(), *(word for setting in settings for word in ("--set", setting))])
+            topology.holdfastd_program(), "--listen", self.socket_of(name), *options,
+            *(word for setting in settings for word in ("--set", setting))])
 
     def sentinel_logs(self) -> str:
         return "".join(path.read_text() for path in sorted(Path(self.folder).glob("sentinel*.log")))

@@ -5,6 +5,7 @@ Some queues remove a job when they fetch it, so a crash between the pop and its 
 A missing job is excused only if its enqueue reached the replica that was promoted.
 """
 import functools
+import os
 import sys
 from pathlib import Path
 
@@ -24,8 +25,10 @@ class ReplicaLog:
     def start(self) -> None:
         for port in self.lab.replica_ports():
             Path(self.lab.folder, f"monitor{port}.log").unlink(missing_ok=True)
+            user, password = topology.logins[topology.HOST, port]
+            command = ["redis-cli", "-h", topology.HOST, "-p", str(port), "--user", user, "MONITOR"]
             self.monitors.append(self.lab.run(
-                f"monitor{port}", "redis-cli", ["redis-cli", "-h", topology.HOST, "-p", str(port), "MONITOR"]))
+                f"monitor{port}", "redis-cli", command, env={**os.environ, "REDISCLI_AUTH": password}))
             topology.wait_until("the reply to MONITOR", functools.partial(self.lab.log_of, f"monitor{port}"))
 
     def stop(self, promoted_port: int) -> None:

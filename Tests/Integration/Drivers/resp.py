@@ -17,13 +17,15 @@ def encode(*arguments):
 class Connection:
     """One connection to a Unix socket (a path) or to a TCP port (a host and a port)."""
 
-    def __init__(self, address, timeout=5.0, database=0):
+    def __init__(self, address, timeout=5.0, database=0, login=None):
         family = socket.AF_UNIX if isinstance(address, str) else socket.AF_INET
         self.socket = socket.socket(family, socket.SOCK_STREAM)
         self.socket.settimeout(timeout)
         self.pending = b""
         try:
             self.socket.connect(address)
+            if login:
+                self.call("AUTH", *login)
             if database:
                 self.call("SELECT", database)
         except BaseException:

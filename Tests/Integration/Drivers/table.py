@@ -13,7 +13,7 @@ INTRO = """\
 Each client, configured as its page recommends, is tested against plain Redis and through Holdfast.
 It then runs in a loop while the master is killed and Holdfast is restarted.
 
-The run used {holdfast} with the settings of `holdfast init`, {redis} and three sentinels, on
+The run used {holdfast} with the files of `holdfast generate`, {redis} and three sentinels, on
 {system} with {cores} cores. Clients come from the system's packages and PyPI.
 
 - **Errors** are failures that a user would see, and **Lost** counts acknowledged writes missing from the new master.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A master, two replicas, three sentinels and a holdfastd in front of them, for the drivers' tests.
+"""A master, two replicas, three sentinels and a holdfastd in front of them. Apps use the subclasses in generated.py.
 
 The daemon has the settings that `holdfast init` recommends, unless `variation` turns features off.
 
@@ -37,6 +37,7 @@ IS_LONG_TIER = os.environ.get("HOLDFAST_LONG") == "1"
 PR_SET_PDEATHSIG = 1
 _libc = ctypes.CDLL(None)
 _port_claims = []  # Open until this process ends: see Topology.free_port.
+logins = {}  # The user and password for each address whose server requires them.
 
 
 class Missing(Exception):
@@ -84,8 +85,12 @@ def wait_until(what, condition, seconds=20.0):
     raise RuntimeError(f"not within {seconds:g} s: {what}" + (f" ({last})" if last else ""))
 
 
+def connect(address, **options):
+    return resp.Connection(address, login=logins.get(address), **options)
+
+
 def ask(address, *command):
-    with resp.Connection(address, timeout=2.0) as connection:
+    with connect(address, timeout=2.0) as connection:
         return connection.call(*command)
 
 
@@ -98,7 +103,7 @@ def short_sentinel_timers(ports):
     """
     def set_timers(info, publish):
         for port in ports:
-            with contextlib.suppress(resp.ErrorReply), resp.Connection((HOST, port), timeout=20.0) as connection:
+            with contextlib.suppress(resp.ErrorReply), connect((HOST, port), timeout=20.0) as connection:
                 connection.call("SENTINEL", "DEBUG", "info-period", info, "publish-period", publish)
     set_timers(1000, 500)
     yield

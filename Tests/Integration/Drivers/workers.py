@@ -14,6 +14,7 @@ import sys
 import time
 from dataclasses import dataclass, field
 
+import generated
 import resp
 import topology
 from process_lab import poll
@@ -38,8 +39,6 @@ class Worker:
     version: str = ""
     failures: list = field(default_factory=list)
     left: list = field(default_factory=list)  # the numbers of jobs that are not done
-    in_doubt: int = 0  # times that the worker ended on an answer UNCERTAIN, and was started again
-    earlier_lines: int = 0  # the length of its log when it was last restarted
     process: subprocess.Popen = None
     putter: subprocess.Popen = None
 
@@ -96,22 +95,17 @@ class Run:
     def done(self, worker):
         return int(self.ask("SCARD", f"done:{worker.queue()}"))
 
-    def supervise(self):
-        """Known issue: a worker exits if a failover makes its transaction UNCERTAIN. Any other exit is a failure."""
+    def check_for_exits(self):
         for worker in self.workers:
-            if worker.process.poll() is None or worker.in_doubt == FAILOVERS:
-                continue
-            lines = self.lines(worker, "work")
-            if any("UNCERTAIN" in line for line in lines[worker.earlier_lines:]):
-                worker.in_doubt, worker.earlier_lines = worker.in_doubt + 1, len(lines)
-                worker.process = self.start(worker, "work", log="work")
+            if worker.process.poll() is not None and not worker.failures:
+                worker.failures.append(f"the worker exited with status {worker.process.returncode}")
 
     def wait_for_work(self, what):
         """So many jobs more of each."""
         wanted = {worker.name: self.done(worker) + JOBS_BETWEEN for worker in self.workers}
 
         def all_went_on():
-            self.supervise()
+            self.check_for_exits()
             return all(self.done(worker) >= wanted[worker.name] for worker in self.workers
                        if worker.process.poll() is None)
         try:
@@ -129,11 +123,9 @@ class Run:
         put = self.put_numbers(worker)
 
         def are_done():
-            self.supervise()
+            self.check_for_exits()
             worker.left = sorted(put - {int(one) for one in self.ask("SMEMBERS", f"done:{worker.queue()}")})
-            # Known issue: a worker that exits on UNCERTAIN abandons its jobs, for longer than this test waits.
-            allowed = worker.concurrency * worker.in_doubt or worker.losable
-            return worker.failures or len(worker.left) <= allowed and all(
+            return worker.failures or len(worker.left) <= worker.losable and all(
                 self.replica_log.has_job(worker.name, number) for number in worker.left)
         try:
             poll("all jobs", are_done, seconds=DONE_SECONDS)
@@ -143,8 +135,6 @@ class Run:
 
     def check(self, worker):
         put = self.wait_for_earlier_jobs(worker)
-        if (status := worker.process.poll()) is not None:
-            worker.failures.append(f"the worker ended, status {status}")
         again = [line for line in self.lines(worker, "put") if line.startswith("again ")]
         deliveries = self.lines(worker, "deliveries")
         # Each failover can repeat the jobs that the worker holds, and the one enqueue that is in flight.
@@ -153,8 +143,7 @@ class Run:
             worker.failures.append(f"{repeats} repeated deliveries, {allowed} allowed")
         return f"{len(put)} jobs, {repeats} repeated deliveries, {len(again)} put again" + (
             f", {len(worker.left)} not done" if worker.left else "") + (
-            f", the first for {' '.join(again[0].split()[2:])[:120]}" if again else "") + (
-            "; known issue: the worker exited on UNCERTAIN and was restarted" if worker.in_doubt else "")
+            f", the first for {' '.join(again[0].split()[2:])[:120]}" if again else "")
 
     def blows(self):
         yield "before", lambda: None
@@ -220,7 +209,7 @@ def main():
     if not workers:
         sys.exit(0)
     os.environ["HOLDFAST_DRIVERS_TCP"] = "0"  # All workers use the socket.
-    lab = topology.Topology()
+    lab = generated.deployment()
     lab.start()
     run = Run(lab, workers)
     run.run()

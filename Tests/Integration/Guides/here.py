@@ -30,11 +30,17 @@ class Here:
             file.write(settings)
         sentinels = " ".join(f"{topology.HOST}:{port}" for port in lab.sentinels)
         self.init = f"holdfast init {sentinels} --force --output {self.etc}/init.yaml --listen {self.etc}/init.sock"
+        for role in ("redis", "sentinel"):
+            password = shutil.copy(lab.files.of_app(f"{role}.password"), self.etc)
+            self.init += f" --{role}-username holdfast --{role}-password-file {password}"
+        # For local development, the manual assumes a Redis without a password.
+        _, local_port = lab._redis("local")
+        del lab.ports[local_port]
         self.names = {
             "holdfast config check": f"holdfast config check {self.etc}/holdfastd.yaml",
             "/run/holdfast/holdfast.sock": lab.socket,
             "/tmp/holdfast.sock": os.path.join(lab.folder, "first.sock"),
-            "127.0.0.1:6379": f"{topology.HOST}:{lab.master_port}",
+            "127.0.0.1:6379": f"{topology.HOST}:{local_port}",
             "127.0.0.1 -p 6390": f"{topology.HOST} -p {self.files.port}",
             "uid=www-data": f"uid={os.getuid()}",
             "gid=reporting": f"gid={os.getgid()}",

@@ -18,8 +18,8 @@ from dataclasses import dataclass, field
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../Drivers"))
+import generated  # noqa: E402
 import topology  # noqa: E402
-from cluster_topology import ClusterTopology  # noqa: E402
 
 BROWSERS = 16 if topology.IS_LONG_TIER else 4
 PAUSE_SECONDS = 0.15  # between two visits
@@ -197,7 +197,7 @@ def wait_for_visits(browsers):
 
 def main():
     is_cluster = "--cluster" in sys.argv[1:]
-    lab = ClusterTopology() if is_cluster else topology.Topology()
+    lab = generated.deployment(is_cluster)
     if is_cluster:
         # page.php keeps phpredis' sessions in database 1.
         lab.settings = ["cluster.databases=fold"]

@@ -35,10 +35,9 @@ def fail():
 
 
 def work():
-    """As under a supervisor: a worker that stops is started again."""
-    while True:
-        app.WorkController(pool="solo", hostname=f"{NAME}@localhost", without_mingle=True, without_gossip=True,
-                           without_heartbeat=True).start()
+    app.WorkController(pool="solo", hostname=f"{NAME}@localhost", without_mingle=True, without_gossip=True,
+                       without_heartbeat=True).start()
+    complaints.found.append("the worker stopped")
 
 
 def result(started, timeout=25, **options):
