@@ -163,9 +163,7 @@ extension Doctor {
         "Any app's script could announce a false master to the sentinels. "
           + (isDefaultUser(at: node)
             ? "\(createUser)."
-            : "Run ACL SETUSER \(node.info["acl-user"] ?? "USER") resetchannels &[^_]* &__key* "
-              + "&__holdfast__:* on every node.")
-          + " Add &PATTERN for each pattern that apps use with PSUBSCRIBE.")
+            : grant(["resetchannels", channelRules, subscriptionRule(in: .sentinel)], at: node)))
     ]
   }
 
@@ -179,9 +177,7 @@ extension Doctor {
       return Finding(
         .critical, "acl-too-narrow", node.address,
         "Holdfast's user is not allowed to run \(missing.joined(separator: ", "))",
-        "ACLs are not replicated, so run this on every node: ACL SETUSER "
-          + "\(node.info["acl-user"] ?? "USER") \(rules)."
-      )
+        "ACLs are not replicated. \(grant([rules], at: node))")
     }
   }
 

@@ -3,22 +3,37 @@
 // Recommended values. `config/*.conf.example` use the same ones and explain them.
 extension Doctor {
   /// The `ACL SETUSER` rules for the daemon's Redis user, valid from Redis 6.2 and Valkey 8. They
-  /// exclude dangerous commands and Sentinel's channels, which begin with an underscore.
-  package static let userRules =
-    "~* resetchannels &[^_]* &__key* &__holdfast__:* -@all +@read +@write +@transaction "
-    + "+@scripting +@pubsub +@blocking +@connection -@dangerous +info +role +time +select +wait "
-    + "+sort +config|get +client|id +client|setname +client|kill +client|unblock +acl|whoami "
-    + "+acl|dryrun"
+  /// allow what the daemon forwards by default, and what it sends itself.
+  ///
+  /// Only `+@all` covers module commands, such as `VADD`. `+@read` restores `KEYS` and `SORT_RO`;
+  /// Redis 6.2 would reject the latter's name, and counts all of `ACL` and `CLIENT` as dangerous.
+  package static let userRules: String =
+    "~* resetchannels \(channelRules) +@all -@dangerous +@read +info +role +sort +restore "
+    + "+lastsave +config|get +module|list +slowlog|get +slowlog|len +latency|doctor +latency|graph "
+    + "+latency|histogram +latency|history +latency|latest +client|id +client|setname +client|kill "
+    + "+client|unblock +client|tracking +client|trackinginfo +client|caching +client|getredir "
+    + "+acl|cat +acl|genpass +acl|whoami +acl|dryrun"
+
+  /// An ACL cannot deny one channel. To exclude `__sentinel__:hello`, these allow the names that do
+  /// not begin with `__sen`, or do not end with `o`.
+  static let channelRules: String = "&[^_]* &_[^_]* &__[^s]* &__s[^e]* &__se[^n]* &*[^o]"
+
+  /// The rule that allows every subscription. Redis compares the pattern of a `PSUBSCRIBE` literally
+  /// with the user's (`acl.c`, `ACLCheckChannelAgainstList`), so it takes `allchannels`. Where
+  /// sentinels may be listening, a selector (Redis 7.0) withholds that from `PUBLISH`.
+  package static func subscriptionRule(in kind: DeploymentKind) -> String {
+    kind == .cluster ? "allchannels" : "(+subscribe +psubscribe +ssubscribe allchannels)"
+  }
 
   /// ``userRules``, with the additional rules that a cluster and these features need.
   package static func nodeRules(for features: [Feature], in kind: DeploymentKind) -> String {
     let needs = (kind == .cluster ? Permission.cluster : []) + features.permissions(in: kind)
     // `userRules` allows these by their category.
     let covered =
-      ["EVAL", "EXISTS", "PEXPIRE", "PING", "PUBLISH", "SET"]
+      ["EVAL", "EXISTS", "PEXPIRE", "PING", "PUBLISH", "SET", "WAIT"]
       + Feature.exactlyOnce.permissions(in: kind).map(\.name)
-    return rules(
-      userRules, adding: needs.filter { !$0.isForSentinels && !covered.contains($0.name) })
+    let added: [Permission] = needs.filter { !$0.isForSentinels && !covered.contains($0.name) }
+    return "\(rules(userRules, adding: added)) \(subscriptionRule(in: kind))"
   }
 
   /// The rules for the daemon's user on the sentinels, with those that these features need.
@@ -46,6 +61,12 @@ extension Doctor {
   /// most (`sentinel.c`, `sentinelResetMaster`, `sentinelReconnectInstance`). With a value close to
   /// one second, it can mark the new master as down before pinging it.
   static let downAfterMillisecondsMin = 2000
+
+  /// Unless these are `yes`, Redis answers no client while it frees a large key or a database.
+  package static let lazyFreeParameters: [String] = [
+    "lazyfree-lazy-user-del", "lazyfree-lazy-user-flush", "lazyfree-lazy-server-del",
+    "lazyfree-lazy-expire", "lazyfree-lazy-eviction", "replica-lazy-flush",
+  ]
 
   static let failoverTimeoutMilliseconds = 15_000
   static let minReplicasMaxLagSeconds = 10

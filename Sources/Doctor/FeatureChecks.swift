@@ -70,7 +70,7 @@ extension Doctor {
   }
 
   /// The command does not end the sentence, or its period would be pasted as part of a pattern.
-  private static func grant(_ rules: [String], at server: DeploymentFacts.Server) -> String {
+  static func grant(_ rules: [String], at server: DeploymentFacts.Server) -> String {
     "Run ACL SETUSER \(server.info["acl-user"] ?? "USER") \(rules.joined(separator: " ")) on every "
       + "\(server.role == "sentinel" ? "sentinel" : "node")."
   }

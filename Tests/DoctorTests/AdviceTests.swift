@@ -87,7 +87,7 @@ struct AdviceTests {
     let forgery = try #require(findings.first { $0.code == "sentinel-channel-open" })
     #expect(!forgery.advice.contains("SETUSER default"))
     let narrow = try #require(findings.first { $0.code == "acl-too-narrow" })
-    #expect(narrow.advice.hasSuffix("ACL SETUSER default +wait +client|kill &*."))
+    #expect(narrow.advice.hasSuffix("ACL SETUSER default +wait +client|kill &* on every node."))
     let open = try #require(findings.first { $0.code == "default-user-open" })
     #expect(!open.advice.contains("default off"))
   }

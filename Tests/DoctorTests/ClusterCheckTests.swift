@@ -104,7 +104,8 @@ struct ClusterCheckTests {
     let advice = Doctor.examine(facts).first { $0.code == "acl-too-narrow" }?.advice ?? ""
     #expect(
       advice.hasSuffix(
-        "+cluster|nodes +cluster|slots +cluster|failover +client|list +client|pause."))
+        "+cluster|nodes +cluster|slots +cluster|failover +client|list +client|pause allchannels "
+          + "on every node."))
   }
 
   @Test func unconvertedAttachedKeysAreReported() {

@@ -25,8 +25,13 @@ struct AccessControlTests {
     _ body: @Sendable (Topology, Daemon) async throws -> Void
   ) async throws {
     let line = try userLine(password: "acl-secret")
-    let options = TopologyOptions.recommended { $0.extraRedis = [line] }
-    try await Topology.with(options) { lab in
+    try await Topology.with(TopologyOptions.recommended { _ in }) { lab in
+      // The example says to remove the selector for Redis 6.2.
+      let isOld = try await lab.initialMaster.info("server")["redis_version"]?.first == "6"
+      let rules = line.prefix { !isOld || $0 != "(" }.split(separator: " ").map { String($0) }
+      for node in lab.nodes {
+        #expect(try await node.query(["ACL", "SETUSER"] + Array(rules.dropFirst())) == .okay)
+      }
       try await withDirectory { folder in
         let file = try folder.write("password", "acl-secret\n")
         let daemon = try await Daemon.start(

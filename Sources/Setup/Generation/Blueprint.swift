@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Failover
 import Glibc
 import RESP
@@ -62,9 +63,10 @@ package struct Blueprint {
   }
 
   func nodeFile(_ node: Node) -> String {
+    let clusterUsers: String = Templates.usersAndTLS.replacing(
+      Doctor.subscriptionRule(in: .sentinel), with: Doctor.subscriptionRule(in: .cluster))
     let sections =
-      isCluster
-      ? [Templates.clusterNode, Templates.memoryTuning, Templates.usersAndTLS] : [Templates.node]
+      isCluster ? [Templates.clusterNode, Templates.memoryTuning, clusterUsers] : [Templates.node]
     var file = ServerFile(sections.joined(separator: "\n\n"))
     file.set("port", "\(node.address.port)")
     file.set("bind", Self.bound(node.address.host))

@@ -102,10 +102,8 @@ enum Templates {
     """
 
   static let memoryTuning = """
-    # Free memory in the background, so that large sessions do not block other clients.
-    lazyfree-lazy-expire yes
-    lazyfree-lazy-server-del yes
-    replica-lazy-flush yes
+    # Free memory in the background. Otherwise removing a large key blocks every client, and can cause a failover.
+    \(Doctor.lazyFreeParameters.map { "\($0) yes" }.joined(separator: "\n"))
 
     # Store native sessions and user indexes compactly, which roughly halves their memory use. Redis 7.0 also calls these
     # settings *-listpack-value.
@@ -119,20 +117,18 @@ enum Templates {
     # These users must be enabled, with your own passwords, before other hosts can reach Redis. ACLs are not replicated, so
     # repeat them on every node. To avoid clear-text passwords, use #SHA256 instead of >PASSWORD in an aclfile.
 
-    # holdfastd's user (redis.username, redis.passwordFile), for Redis 6.2 or later and Valkey 8 and 9. Safe failovers
-    # need role and client|kill, and `holdfast doctor` needs acl|dryrun. Dangerous commands such as FLUSHALL are denied,
-    # even to scripts, and so is __sentinel__:hello, where a client could announce a false master.
+    # holdfastd's user (redis.username, redis.passwordFile). Safe failovers need role and client|kill, and `holdfast doctor`
+    # needs acl|dryrun. Dangerous commands such as FLUSHALL are denied, even to scripts. With Sentinel, so is publishing to
+    # __sentinel__:hello, where a client could announce a false master.
     # Only failover.repointReplicas needs replicaof, only failover.hostLossMilliseconds needs client|list, and only
     # failover.fastFailover needs client|pause.
-    # Add if needed:
-    #   +config|set                        for commands.keyspaceEvents
-    #   +client|tracking +client|caching   for client-side caching on Redis 6.2
-    #   &PATTERN                           for each exact pattern that apps pass to PSUBSCRIBE, such as
-    #                                      &__keyevent@*__:expired or &spring:session:event:0:created:*
+    # Add each command of commands.allow, such as +flushdb, and +config|set for commands.keyspaceEvents.
+    # Redis 6.2 rejects a rule in parentheses. Replace it with allchannels on a cluster. With Sentinel, replace it with
+    # &PATTERN for each exact pattern that apps pass to PSUBSCRIBE, such as &/1.celery.pidbox or &__keyevent@*__:expired.
     #user holdfast on >CHANGE-ME \(Doctor.nodeRules(for: Feature.allCases, in: .sentinel))
 
-    # For the sentinels (`sentinel auth-user`), as in the Redis documentation.
-    #user sentinel on >CHANGE-ME allchannels +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info +client|setname +client|kill +script|kill
+    # For the sentinels (`sentinel auth-user`). Only Valkey's coordinated failover needs the last three rules.
+    #user sentinel on >CHANGE-ME allchannels +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info +client|setname +client|kill +script|kill +failover +client|pause +client|unpause
 
     # For replication. Set masteruser and masterauth on every node, including the master.
     #user replica on >CHANGE-ME +psync +replconf +ping
@@ -143,7 +139,7 @@ enum Templates {
     #user admin on >CHANGE-ME ~* &* +@all
 
     # Disable the default user last. See guides/rotation.md in the Holdfast manual for the order.
-    # Keep its permissions: without them, Redis 7.0 skips the transactions in the append-only file when it restarts.
+    # Keep its permissions: without them, most versions skip the transactions in the append-only file at a restart.
     #user default off ~* &* +@all
 
     # -- TLS
