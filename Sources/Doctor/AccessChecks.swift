@@ -231,7 +231,7 @@ extension Doctor {
         .advice, "acl-not-asked", nodes.map(\.address).joined(separator: ", "),
         "the permissions of Holdfast's user were not checked: \(reason)",
         "This check needs Redis 7.0 or later and +acl|dryrun. Compare the user's rules with "
-          + "redis.conf.example."
+          + "redis.conf.example. \(uncheckedAppNeeds(facts))"
       )
     ]
   }

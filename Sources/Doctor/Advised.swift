@@ -47,6 +47,8 @@ extension Doctor {
       .joined(separator: " ")
   }
 
+  static let saveUsers: String = "Then run CONFIG REWRITE, or ACL SAVE with an aclfile."
+
   static let createUser =
     "Create the user `holdfast` on every node (see guides/security.md in the manual), and set "
     + "redis.username"

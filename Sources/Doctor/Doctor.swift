@@ -8,7 +8,7 @@ package enum Doctor {
     let failoverChecks = facts.cluster == nil ? voterChecks + replicationChecks : clusterChecks
     let groups: [[Check]] = [
       redundancyChecks, hostChecks, failoverChecks, durabilityChecks, memoryChecks, limitChecks,
-      accessChecks, featureChecks, restartChecks,
+      accessChecks, appPermissionChecks, featureChecks, restartChecks,
     ]
     let checks: [Check] = groups.flatMap { $0 }
     return together(checks.flatMap { $0(facts) }).enumerated()

@@ -23,6 +23,8 @@ package struct DeploymentFacts: Sendable, Equatable {
     package var missingPermissions: [String]?
     /// What it refuses of the commands that the enabled features need.
     package var deniedPermissions: [DeniedPermission] = []
+    /// What a node refuses of ``DeploymentFacts/appPermissions``.
+    package var deniedToApps: [DeniedPermission] = []
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
     package var mayPublishAsSentinel: Bool?
@@ -230,6 +232,8 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var isRedisEncrypted = false
   /// Whether connections to Redis authenticate.
   package var isAuthenticated = false
+  /// The commands that apps can send to Redis.
+  package var appCommands: [AppCommand] = []
   /// Databases that settings name and Redis refuses.
   package var refusedDatabases: [RefusedDatabase] = []
   /// The networks that the daemon's unit lets it talk to (`IPAddressAllow=`); nil if all or not

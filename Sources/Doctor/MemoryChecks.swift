@@ -2,7 +2,22 @@
 
 // Memory, eviction and buffer limits.
 extension Doctor {
-  static let memoryChecks: [Check] = [eviction, memoryLimit, evicted, outputLimits, idleTimeout]
+  static let memoryChecks: [Check] = [
+    eviction, memoryLimit, evicted, outputLimits, idleTimeout, blockingFrees,
+  ]
+
+  private static let blockingFrees: Check = { facts in
+    facts.reachableNodes.compactMap { node in
+      // Redis 6.2 sets one parameter per command.
+      let commands: [String] = lazyFreeParameters.filter { node.settings[$0] == "no" }
+        .map { "CONFIG SET \($0) yes" }
+      guard !commands.isEmpty else { return nil }
+      return Finding(
+        .advice, "blocking-frees", node.address, "removing a large key blocks Redis",
+        "A long block can cause a failover. Run \(commands.joined(separator: ", ")) on every node. "
+          + "Then run CONFIG REWRITE.")
+    }
+  }
 
   private static let eviction: Check = { facts in
     facts.reachableNodes.compactMap { node in

@@ -6,6 +6,7 @@ package struct Permission: Sendable, Hashable {
   package let name: String
   /// A form of the command that needs the same rights but changes no data, role or connection, for
   /// servers without `ACL DRYRUN`. Redis checks the ACL before it rejects an invalid argument.
+  /// ``DeploymentFacts/appPermissions`` are the exception, and are never run.
   package let trial: [String]
   /// Whether the command goes to the sentinels instead of the nodes.
   package let isForSentinels: Bool

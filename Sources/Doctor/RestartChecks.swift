@@ -5,27 +5,14 @@ import Failover
 extension Doctor {
   static let restartChecks: [Check] = [skippedTransactions, unguardedNodes]
 
-  /// Redis 7.0 replays its append-only file as the default user, whose rules `EXEC` checks.
   private static let skippedTransactions: Check = { facts in
-    facts.reachableNodes.compactMap { node in
-      guard node.mayDefaultUserWrite == false, node.info["aof_enabled"] == "1",
-        !replaysWithoutACL(node)
-      else { return nil }
-      return Finding(
+    facts.reachableNodes.filter { $0.transactionReplay == .skipped }.map { node in
+      Finding(
         .warning, "aof-skips-transactions", node.address,
         "the default user has no permission to write",
         "After a restart, Redis may skip the transactions and scripts in its append-only file. "
-          + "Once nothing logs in as that user, run ACL SETUSER default off ~* &* +@all, then "
-          + "CONFIG REWRITE or ACL SAVE.")
+          + TransactionReplay.advice)
     }
-  }
-
-  /// Redis 8.8 and Valkey 9.1 are known to be unaffected. So is 6.2, which has no `ACL DRYRUN`.
-  private static func replaysWithoutACL(_ node: DeploymentFacts.Server) -> Bool {
-    let valkey = node.info["valkey_version"]
-    let version: String = valkey ?? node.info["redis_version"] ?? ""
-    let numbers: [Int] = version.split(separator: ".").compactMap { Int($0) }
-    return !numbers.lexicographicallyPrecedes(valkey == nil ? [8, 8] : [9, 1])
   }
 
   private static let unguardedNodes: Check = { facts in

@@ -18,8 +18,9 @@ package struct RunningDaemon: Sendable {
   let samples = SessionSamples()
   let recorder = TrafficRecorder()
   let certificates = CertificateWatch()
-  let clusterTimeout = ServerSettingCache()
-  let minReplicas = ServerSettingCache()
+  let clusterTimeout = ServerSettingCache<Int64>()
+  let minReplicas = ServerSettingCache<Int64>()
+  let replayWarnings = ServerSettingCache<[String]>()
   let version: String
   let commit: String
   private let started = ContinuousClock.now

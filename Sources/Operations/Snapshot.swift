@@ -42,6 +42,8 @@ struct Snapshot: Sendable {
   var troubles: [Troubles.Trouble] = []
   /// Nil if unknown. Only `RunningDaemon.statusSnapshot()` sets it.
   var serverTimeout: ServerTimeout?
+  /// About nodes that would lose writes at a restart. Only `statusSnapshot()` sets them.
+  var replayWarnings: [String] = []
   /// Events by kind.
   var eventCounts: [Event: UInt64] = [:]
   /// Log events lost because the queue was full.

@@ -87,7 +87,7 @@ package struct Recommendation {
   }
 
   /// A feature that merely lacks a permission stays on, because it works as soon as that is
-  /// granted. It is left off if it would make writes fail.
+  /// granted. It is left off if it would make writes fail, or lose them.
   private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
     if feature == .durability, let obstacle = facts.inSyncObstacle {
       return facts.syncingReplicas.isEmpty ? obstacle : "\(obstacle) while replicas are syncing"
@@ -97,6 +97,7 @@ package struct Recommendation {
       if facts.nodes.contains(where: { $0.info["redis_version"]?.hasPrefix("6.") == true }) {
         return "it needs Redis 7.0 or later"
       }
+      if let obstacle = replayObstacle(facts) { return obstacle }
     }
     let deniedPermissions = facts.deniedPermissions(of: feature)
     let absent =
@@ -108,6 +109,17 @@ package struct Recommendation {
     guard deniedPermissions.contains(where: { barrier.contains($0.permission) }) else { return nil }
     return "the ACL does not let Holdfast confirm writes. Prepare the servers as shown below, then "
       + "repeat this command with --force"
+  }
+
+  private static func replayObstacle(_ facts: DeploymentFacts) -> String? {
+    let replays: [TransactionReplay] = facts.nodes.map(\.transactionReplay)
+    if replays.contains(.skipped) {
+      return "a restart would lose its writes, because Redis' default user may not replay them. "
+        + "Prepare the servers as shown below, then repeat this command with --force"
+    }
+    guard replays.contains(.unknown) else { return nil }
+    return "a restart loses its writes unless Redis' default user may replay them. To check that, "
+      + "grant Holdfast's user +acl|dryrun, then repeat this command with --force"
   }
 
   /// Host loss detection requires fast failover.
@@ -142,6 +154,7 @@ package struct Recommendation {
         "Holdfast's ACL user cannot run \(denied.withoutDuplicates.joined(separator: ", ")). "
           + "Grant the permissions as shown below.")
     }
+    if let warning = TransactionReplay.warning(about: facts.nodes) { warnings.append(warning) }
     if !facts.syncingReplicas.isEmpty {
       warnings.append(
         "These replicas have not finished syncing: \(facts.syncingReplicas.joined(separator: ", ")). "

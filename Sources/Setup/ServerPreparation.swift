@@ -23,6 +23,10 @@ struct ServerPreparation {
     client =
       ["redis-cli"] + (tls == nil ? [] : ["--tls"])
       + files.flatMap { option, value in value.map { [option, $0] } ?? [] }
+    let fixesDefaultUser: Bool = facts.nodes.contains { $0.transactionReplay == .skipped }
+    if fixesDefaultUser {
+      commands.append("# First make sure that nothing logs in to the nodes as the default user.")
+    }
     result.sentinels = facts.sentinels.map {
       prepare($0, setsTimeout: setsTimeout, masterName: facts.masterName)
     }
@@ -30,7 +34,7 @@ struct ServerPreparation {
       prepare($0, setsTimeout: setsTimeout && facts.cluster != nil, masterName: nil)
     }
     let deniedPermissions = (facts.sentinels + facts.nodes).flatMap(\.deniedPermissions)
-    if !deniedPermissions.rules.isEmpty {
+    if fixesDefaultUser || !deniedPermissions.rules.isEmpty {
       commands.append("# On servers with an aclfile, also run ACL SAVE.")
     }
     if deniedPermissions.mayHideOthers {
@@ -56,6 +60,7 @@ struct ServerPreparation {
       changes.append(["ACL", "SETUSER", server.info["acl-user"] ?? "default"] + rules)
       prepared.deniedPermissions.removeAll { $0.cause != .absent }
     }
+    if server.transactionReplay == .skipped { changes.append(TransactionReplay.fix) }
     // `SENTINEL SET` saves the configuration itself.
     if masterName == nil ? !changes.isEmpty : !rules.isEmpty {
       changes.append(masterName == nil ? ["CONFIG", "REWRITE"] : ["SENTINEL", "FLUSHCONFIG"])

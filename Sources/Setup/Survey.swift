@@ -100,9 +100,14 @@ struct Survey: Sendable {
   }
 
   private func ask(node address: NodeAddress) async -> Server {
-    await ask(
+    var server = await ask(
       address, redis, settings: Self.parameters.map { ["CONFIG", "GET", $0] },
       permissions.filter { !$0.isForSentinels })
+    guard server.transactionReplay == .unknown else { return server }
+    let trial = DefaultUserTrial(user: redis.user)
+    let replies: [RESPValue]? = try? await redis.ask(trial.commands, at: address).replies
+    server.mayDefaultUserWrite = trial.mayWrite(replies ?? [])
+    return server
   }
 
   private func ask(
@@ -111,9 +116,7 @@ struct Survey: Sendable {
     var server = Server(host: address.host, port: address.port)
     do throws(SetupError) {
       let replies = try await prober.ask([["INFO"]] + settings, at: address).replies
-      replies.first?.forEachInfoLine { name, value in
-        server.info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
-      }
+      if let info = replies.first { server.readInfoLines(info) }
       for reply in replies.dropFirst() {
         for (key, value) in reply.dictionary ?? [:] { server.settings[key] = value.text }
       }

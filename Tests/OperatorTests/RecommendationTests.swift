@@ -54,6 +54,24 @@ struct RecommendationTests {
     #expect(result.choices.allSatisfy { $0.text.contains("Cost: ") && $0.text.contains("--no-") })
   }
 
+  @Test(arguments: [
+    ("redis_version", "7.0.15", true), ("redis_version", "8.2.3", true),
+    ("redis_version", "8.8.0", false), ("valkey_version", "9.1.0", true),
+    ("valkey_version", "9.1.2", false),
+  ])
+  func exactlyOnceNeedsReplayedTransactions(field: String, version: String, isAffected: Bool) {
+    for mayWrite: Bool? in [true, false, nil] {
+      let result = recommend { facts in
+        facts.nodes[2].info.merge([field: version, "aof_enabled": "1"]) { $1 }
+        facts.nodes[2].mayDefaultUserWrite = mayWrite
+      }
+      let (isSafe, needsFix) = (!isAffected || mayWrite == true, isAffected && mayWrite == false)
+      #expect(result.features.contains(.exactlyOnce) == isSafe)
+      let hasFix = result.serverCommands.contains { $0.contains("n3 -p 2 ACL SETUSER default off") }
+      #expect(hasFix == needsFix)
+    }
+  }
+
   @Test func unfinishedSyncIsNamedInsteadOfMissingReplicas() {
     let result = recommend { facts in
       for index in 1...2 { facts.nodes[index].info["master_link_status"] = "down" }

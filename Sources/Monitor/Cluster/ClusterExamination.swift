@@ -22,16 +22,16 @@ extension TopologyMonitor {
       for seed in configuration.cluster?.seeds ?? [] { nodes.append((address: seed, peers: [])) }
     }
     var facts = known
+    facts.cluster = ClusterFacts()
     let permissions = known.features.permissions(in: .cluster)
-    facts.nodes = await inOrder(nodes) { node in
+    facts.nodes = await inOrder(nodes) { [known = facts] node in
       guard foreign.contains(node.address) else {
-        return await self.ask(clusterNode: node.address, peers: node.peers, permissions)
+        return await self.ask(clusterNode: node.address, peers: node.peers, permissions, known)
       }
       var server = DeploymentFacts.Server(node.address)
       server.failure = ClusterFacts.foreignFailure
       return server
     }
-    facts.cluster = ClusterFacts()
     facts.cluster?.awaitsAcceptance = status?.awaitsAcceptance == true
     facts.cluster?.shards = (status?.owners ?? []).map { shard in
       ClusterFacts.Shard(
@@ -53,9 +53,10 @@ extension TopologyMonitor {
   }
 
   private func ask(
-    clusterNode address: NodeAddress, peers: [NodeAddress], _ permissions: [Permission]
+    clusterNode address: NodeAddress, peers: [NodeAddress], _ permissions: [Permission],
+    _ known: DeploymentFacts
   ) async -> DeploymentFacts.Server {
-    var report = await ask(node: address, besides: peers, permissions)
+    var report = await ask(node: address, besides: peers, permissions, known)
     // A cluster has one database.
     report.missingPermissions?.removeAll { $0 == "SELECT" }
     let commands =

@@ -14,12 +14,16 @@ extension DeploymentFacts.Server {
   /// the reply, in milliseconds.
   mutating func readInfo(_ reply: RESPValue, asked: Int64, now: Int64) {
     if case .error(let text) = reply { failure = "INFO failed: \(text)" }
-    reply.forEachInfoLine { name, value in
-      info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
-    }
+    readInfoLines(reply)
     // Redis 7 reports its time in `INFO`.
     if let time = info["server_time_usec"].flatMap({ Int64($0) }).map({ $0 / 1000 }) {
       skewMilliseconds = ClockOffset(server: time, asked: asked, answered: now).leadMilliseconds
+    }
+  }
+
+  package mutating func readInfoLines(_ reply: RESPValue) {
+    reply.forEachInfoLine { name, value in
+      info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
     }
   }
 
@@ -82,7 +86,6 @@ extension TopologyMonitor {
     ("EVAL", ["EVAL", "return 1", "0"]),
     ("EVALSHA", ["EVALSHA", String(repeating: "0", count: 40), "0"]),
   ]
-  private static let defaultUserTrial = ["ACL", "DRYRUN", "default", "SET", trialKey, "x"]
   private static let forgery = ["PUBLISH", "__sentinel__:hello", "x"]
   /// The commands that sentinels use to promote or reconfigure a node (`sentinel.c`,
   /// `sentinelSendSlaveOf`). Our user does not need permission for them, but they must exist.
@@ -115,7 +118,8 @@ extension TopologyMonitor {
     let nodes = addresses
     async let askedNodes = inOrder(nodes) { node in
       await self.ask(
-        node: node, besides: own.contains(node) ? own.filter { $0 != node } : [], permissions)
+        node: node, besides: own.contains(node) ? own.filter { $0 != node } : [], permissions, known
+      )
     }
     let sentinels = await inOrder(ownSentinels) {
       await self.ask(sentinel: $0.address, permissions)
@@ -204,18 +208,20 @@ extension TopologyMonitor {
   }
 
   func ask(
-    node address: NodeAddress, besides others: [NodeAddress], _ permissions: [Permission]
+    node address: NodeAddress, besides others: [NodeAddress], _ permissions: [Permission],
+    _ known: DeploymentFacts
   ) async -> DeploymentFacts.Server {
     var report = DeploymentFacts.Server(address)
-    let queries = Self.parameters.map { ["CONFIG", "GET", $0] }
+    let queries = (Self.parameters + Doctor.lazyFreeParameters).map { ["CONFIG", "GET", $0] }
     let user = configuration.redisCredentials()?.username ?? "default"
     let trials = Self.trials(as: user)
+    let defaultUser = DefaultUserTrial(user: user)
+    let basics: [[String]] = [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]]
     let asked = HostClock.wallMilliseconds
     do {
       let (replies, end) = try await ask(
         Dialer(node: address, .operators, configuration, group),
-        [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"], Self.defaultUserTrial] + queries
-          + trials)
+        basics + queries + defaultUser.commands + trials)
       report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
       report.readCertificate(end: end)
       if case .error = replies[1] {
@@ -229,11 +235,8 @@ extension TopologyMonitor {
         let login = [master["masteruser"] ?? "", password].filter { !$0.isEmpty }
         report.masterPasswordRefusal = await masterPasswordRefusal(login, at: others)
       }
-      switch replies[3] {
-      case .error: break
-      case let verdict: report.mayDefaultUserWrite = verdict.text == "OK"
-      }
-      for reply in replies.dropFirst(4).prefix(queries.count) {
+      report.mayDefaultUserWrite = defaultUser.mayWrite(Array(replies.dropLast(trials.count)))
+      for reply in replies.dropFirst(basics.count).prefix(queries.count) {
         for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
         if case .error(let text) = reply { report.settingsRefusal = text }
       }
@@ -243,8 +246,10 @@ extension TopologyMonitor {
       report.deniedPermissions = try await deniedPermissions(
         of: permissions.filter { !$0.isForSentinels }, user: user,
         Dialer(node: address, .operators, configuration, group))
-      if report.permissionsNotAsked != nil {
-        let dialer = Dialer(node: address, .operators, configuration, group)
+      let dialer = Dialer(node: address, .operators, configuration, group)
+      if report.permissionsNotAsked == nil {
+        report.deniedToApps = try await deniedToApps(known, user: user, dialer)
+      } else {
         let answer = try? await ask(dialer, Self.neededCommands.map { ["COMMAND", "INFO", $0] })
         report.readCommands(answer?.replies ?? [])
       }

@@ -11,7 +11,28 @@ package enum PermissionTrials {
     of permissions: [Permission], user: String,
     ask: ([[String]]) async throws(Failure) -> [RESPValue]
   ) async throws(Failure) -> [DeniedPermission] {
-    guard !permissions.isEmpty else { return [] }
+    let verdicts = try await dryRun(permissions, user: user, ask: ask)
+    var deniedPermissions: [DeniedPermission] = verdicts.denied
+    let unanswered: [Permission] = verdicts.unanswered
+    guard !unanswered.isEmpty else { return deniedPermissions }
+    for (permission, reply) in zip(unanswered, try await ask(unanswered.map(\.trial))) {
+      guard case .error(let text) = reply else { continue }
+      if text.hasPrefix("NOPERM") {
+        deniedPermissions.append(DeniedPermission(permission, cause(text)))
+      }
+      if text.hasPrefix("ERR unknown command") {
+        deniedPermissions.append(DeniedPermission(permission, .absent))
+      }
+    }
+    return deniedPermissions
+  }
+
+  /// Asks only `ACL DRYRUN`, which executes nothing.
+  static func dryRun<Failure>(
+    _ permissions: [Permission], user: String,
+    ask: ([[String]]) async throws(Failure) -> [RESPValue]
+  ) async throws(Failure) -> (denied: [DeniedPermission], unanswered: [Permission]) {
+    guard !permissions.isEmpty else { return ([], []) }
     var deniedPermissions: [DeniedPermission] = []
     var unanswered: [Permission] = []
     let dryRuns = try await ask(permissions.map { ["ACL", "DRYRUN", user] + $0.trial })
@@ -26,26 +47,24 @@ package enum PermissionTrials {
         deniedPermissions.append(DeniedPermission(permission, cause(reason)))
       }
     }
-    guard !unanswered.isEmpty else { return deniedPermissions }
-    for (permission, reply) in zip(unanswered, try await ask(unanswered.map(\.trial))) {
-      guard case .error(let text) = reply else { continue }
-      if text.hasPrefix("NOPERM") {
-        deniedPermissions.append(DeniedPermission(permission, cause(text)))
-      }
-      if text.hasPrefix("ERR unknown command") {
-        deniedPermissions.append(DeniedPermission(permission, .absent))
-      }
-    }
-    return deniedPermissions
+    return (deniedPermissions, unanswered)
   }
 
   /// All versions say "permissions to run" of a command, and "to access" of a key or channel.
-  private static func cause(_ reason: String) -> DeniedPermission.Cause {
+  static func cause(_ reason: String) -> DeniedPermission.Cause {
     reason.contains("permissions to access") ? .keyOrChannel : .command
   }
 }
 
 extension TopologyMonitor {
+  func deniedToApps(
+    _ facts: DeploymentFacts, user: String, _ dialer: Dialer
+  ) async throws(ConnectionError) -> [DeniedPermission] {
+    try await PermissionTrials.dryRun(facts.appPermissions, user: user) {
+      (commands) async throws(ConnectionError) in try await ask(dialer, commands).replies
+    }.denied
+  }
+
   func deniedPermissions(
     of permissions: [Permission], user: String, _ dialer: Dialer
   ) async throws(ConnectionError) -> [DeniedPermission] {

@@ -23,6 +23,7 @@ extension DeploymentFacts {
     writeRule = settings.durability.writeRule
     isRedisEncrypted = settings.redis.tls.enabled
     isAuthenticated = settings.redis.passwordFile != nil
+    appCommands = settings.appCommands
     descriptorsMax = OpenFiles.countMax
     descriptorsNeeded = settings.gateway.proxy.clientsMax + reservedDescriptorCount
     dedicatedMax =

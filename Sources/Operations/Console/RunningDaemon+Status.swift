@@ -2,14 +2,26 @@
 import Doctor
 import Failover
 import Monitor
+import Settings
 
 extension RunningDaemon {
-  /// A snapshot with the servers' timeout, for `HOLDFAST.STATUS` and `/status.json`.
+  /// A snapshot with the servers' settings, for `HOLDFAST.STATUS` and `/status.json`.
   func statusSnapshot() async throws -> Snapshot {
     let timeout = await serverTimeout()
+    let warnings: [String] = await currentReplayWarnings()
     var result = try await snapshot()
     result.serverTimeout = timeout
+    result.replayWarnings = warnings
     return result
+  }
+
+  private func currentReplayWarnings() async -> [String] {
+    guard live.current.durability.exactlyOnce else { return [] }
+    let warnings: [String]? = await replayWarnings.value {
+      let nodes: [DeploymentFacts.Server] = await monitor.examineTransactionReplay()
+      return [TransactionReplay.warning(about: nodes)].compactMap { $0 }
+    }
+    return warnings ?? []
   }
 
   /// The value of `min-replicas-to-write`; nil if no master has it set, or it cannot be read.

@@ -47,7 +47,7 @@ extension Snapshot {
       reachableCount: monitor.sentinelsReachable, knownCount: monitor.sentinelsKnown)
     let advice = SentinelMargin.advice(masterName: settings.sentinel.master)
     return [warning, margin.problem.map { "\($0). \(advice)" }].compactMap { $0 }
-      + unappliedSettings.warnings
+      + replayWarnings + unappliedSettings.warnings
   }
 
   /// The fields about the master and waiting requests, which `status` and `top` share.

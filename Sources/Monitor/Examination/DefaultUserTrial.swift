@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Failover
+import RESP
+
+/// Finds out whether a node's default user may replay what the daemon's user writes.
+package struct DefaultUserTrial: Sendable {
+  /// Samples from the ACL categories that a restricted user tends to lack.
+  private static let samples: [[String]] = {
+    let key: String = TopologyMonitor.trialKey
+    return [
+      ["SET", key, "x"], ["DEL", key], ["HSET", key, "x", "x"], ["RPUSH", key, "x"],
+      ["ZADD", key, "0", "x"], ["RESTORE", key, "0", "x"], ["SELECT", "0"], ["FLUSHDB"],
+    ]
+  }()
+
+  private let user: String
+
+  /// - Parameter user: The daemon's user.
+  package init(user: String) { self.user = user }
+
+  package var commands: [[String]] {
+    ["default", user].flatMap { name in Self.samples.map { ["ACL", "DRYRUN", name] + $0 } }
+  }
+
+  /// Returns nil if the node does not answer `ACL DRYRUN`.
+  ///
+  /// - Parameter replies: They end with those to ``commands``.
+  package func mayWrite(_ replies: [RESPValue]) -> Bool? {
+    guard user != "default" else { return true }
+    let count: Int = Self.samples.count
+    let reasons: [String?] = replies.suffix(2 * count).map { reply in
+      if case .error = reply { nil } else { reply.text }
+    }
+    let verdicts: [Bool] = zip(reasons, reasons.dropFirst(count)).compactMap { ofDefault, own in
+      guard let ofDefault, let own else { return nil }
+      // The daemon's user need not have access to the sample's key.
+      let isNeverSent: Bool = own != "OK" && PermissionTrials.cause(own) == .command
+      return ofDefault == "OK" || isNeverSent
+    }
+    return verdicts.isEmpty ? nil : !verdicts.contains(false)
+  }
+}
+
+extension TopologyMonitor {
+  /// The nodes in use, with only the facts that decide their `transactionReplay`.
+  package func examineTransactionReplay() async -> [DeploymentFacts.Server] {
+    guard let user = configuration.redisCredentials()?.username else { return [] }
+    let status = status
+    let known: [NodeAddress?]
+    if let cluster = status.cluster {
+      known = cluster.shards.flatMap {
+        [$0.view.address] + $0.replicas.map { Optional($0.address) }
+      }
+    } else {
+      known = [status.view.address] + status.replicas.map { Optional($0.address) }
+    }
+    let foreign = status.cluster?.foreignAddresses ?? []
+    let nodes: [NodeAddress] = known.compactMap { $0 }.filter { !foreign.contains($0) }
+    return await inOrder(nodes.withoutDuplicates) { await self.askAboutReplay($0, user: user) }
+  }
+
+  private func askAboutReplay(_ address: NodeAddress, user: String) async -> DeploymentFacts.Server
+  {
+    var report = DeploymentFacts.Server(address)
+    let trial = DefaultUserTrial(user: user)
+    let dialer = Dialer(node: address, .operators, configuration, group)
+    guard let replies = try? await ask(dialer, [["INFO"]] + trial.commands).replies else {
+      return report
+    }
+    report.readInfoLines(replies[0])
+    report.mayDefaultUserWrite = trial.mayWrite(replies)
+    return report
+  }
+}
