@@ -415,6 +415,8 @@ def migrate(site: Site, blocks: list[str]) -> None:
     with site.unchanged(*site.nodes):
         output = site.follow(dry_run)
     expect(f"the count in {output!r}", f"database 4: {len(BULK)} keys" in output, True)
+    for port in site.nodes:
+        ask((HOST, port), "ACL", "SETUSER", "holdfast", "-restore")
     site.expect_refusal(dry_run.split(" --cluster-username")[0], "rejected RESTORE", "--cluster-username")
     site.expect_refusal(copy, "holdfastd is connected to the source")
     stop_daemon()
