@@ -9,6 +9,7 @@ import job
 try:
     import arq
     from arq.connections import RedisSettings
+    from arq.jobs import Job, JobStatus
     from redis.asyncio.retry import Retry
     from redis.backoff import ExponentialBackoff
     from redis.exceptions import ConnectionError as RedisConnectionError
@@ -37,10 +38,12 @@ def put_all():
     pool = loop.run_until_complete(arq.create_pool(SETTINGS, default_queue_name=job.NAME))
 
     def put(number):
-        def once():
-            return loop.run_until_complete(pool.enqueue_job("run", number, _job_id=f"{job.NAME}-{number}"))
-        # None: there is a job of that id, or what arq watched was lost with its connection. Twice None: there is one.
-        return once() or once()
+        job_id = f"{job.NAME}-{number}"
+        if loop.run_until_complete(pool.enqueue_job("run", number, _job_id=job_id)):
+            return
+        # None means that the job exists, or that the transaction was restarted and its WATCH failed.
+        if loop.run_until_complete(Job(job_id, pool, _queue_name=job.NAME).status()) == JobStatus.not_found:
+            raise RuntimeError("enqueue_job returned None, and the job does not exist")
 
     job.put_all(put)
 
