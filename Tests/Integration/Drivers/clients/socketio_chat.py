@@ -15,11 +15,12 @@ except ImportError as error:
 TIMEOUT_SECONDS = 25
 # The crash and the restart each interrupt the subscriptions once, and Redis keeps no messages.
 GAPS_MAX = 2
+complaints = common.Complaints("chat", logging.ERROR)
 
 
 def join(socket, channel):
     """Starts a server, and returns a client that is in its room."""
-    manager = socketio.RedisManager(f"unix://{socket}?db=1", channel=channel)
+    manager = socketio.RedisManager(f"unix://{socket}?db=1", channel=channel, logger=logging.getLogger("chat"))
     server = socketio.Server(async_mode="threading", client_manager=manager)
     server.on("connect", lambda sid, _: server.enter_room(sid, "lobby"))
     server.on("say", lambda sid, message: server.emit("message", message, room="lobby", skip_sid=sid))
@@ -54,7 +55,9 @@ class Chat:
         """Returns the messages that were lost before one arrived."""
         first = self.sent + 1
         common.check("a message arrived", any(self.send(1) for _ in range(TIMEOUT_SECONDS)), True)
-        common.check("repeated messages", len(self.received) - len(set(self.received)), 0)
+        # The library repeats a PUBLISH that failed, although subscribers may have the message.
+        retries = sum("Cannot publish" in text for text in complaints.found)
+        common.check_between("repeated messages", len(self.received) - len(set(self.received)), 0, retries)
         return [number for number in range(first, self.sent) if number not in self.received]
 
 
@@ -62,6 +65,7 @@ def session(socket, name):
     chat = Chat(socket, name)
     for number in range(10):
         common.check(f"message {number} arrived", chat.send(TIMEOUT_SECONDS), True)
+    common.check("logged errors", complaints.found, [])
 
 
 def loop(socket, name):
