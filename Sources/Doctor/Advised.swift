@@ -18,7 +18,7 @@ extension Doctor {
   /// not begin with `__sen`, or do not end with `o`.
   static let channelRules: String = "&[^_]* &_[^_]* &__[^s]* &__s[^e]* &__se[^n]* &*[^o]"
 
-  /// The rule that allows every subscription. Redis compares the pattern of a `PSUBSCRIBE` literally
+  /// The rule that allows every subscription. Redis compares a `PSUBSCRIBE` pattern literally
   /// with the user's (`acl.c`, `ACLCheckChannelAgainstList`), so it takes `allchannels`. Where
   /// sentinels may be listening, a selector (Redis 7.0) withholds that from `PUBLISH`.
   package static func subscriptionRule(in kind: DeploymentKind) -> String {

@@ -55,8 +55,8 @@ extension Doctor {
     }
   }
 
-  /// This is only advice, because an operator may deny what no app uses. The fix only adds rules, so
-  /// it keeps the operator's own.
+  /// This is only advice, because an operator may deny what no app uses. The fix only adds rules,
+  /// so it keeps the operator's own.
   private static let deniedAppCommands: Check = { facts in
     let configured: [String] = facts.appCommands.filter { $0.setting != nil }.map(\.name)
     return facts.reachableNodes.compactMap { node in
