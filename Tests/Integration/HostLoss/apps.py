@@ -3,9 +3,12 @@
 import threading
 import time
 from collections.abc import Iterable
+from functools import cached_property
+from typing import Any
 
 from hostlab import final_state, oracle, workload
 from hostlab.cluster_lab import HASH_TAGS
+from hostlab.guarantees import Guarantees
 from hostlab.lab import HostLab
 from hostlab.workload import REPLY_SECONDS, Client, Request
 
@@ -29,6 +32,19 @@ class App:
         self._stopping = threading.Event()
         self._threads: list[threading.Thread] = []
 
+    @cached_property
+    def guarantees(self) -> Guarantees:
+        with self.connect() as connection:
+            return Guarantees.of(connection)
+
+    def connect(self) -> resp.Connection:
+        return resp.Connection(self.daemon.socket, REPLY_SECONDS)
+
+    def call(self, *command: object) -> Any:
+        """Sends a command that the oracle does not see."""
+        with self.connect() as connection:
+            return connection.call(*command)
+
     def start_writing(self, interval: float = INTERVAL_SECONDS) -> None:
         for client in self.paced_clients:
             self._threads.append(threading.Thread(target=client.run, args=(interval, self._stopping), daemon=True))
@@ -41,18 +57,18 @@ class App:
 
     def write_once(self) -> Request:
         """Writes to the first shard on a new connection."""
-        return self._add_client().step()
+        return self._add_client("set").step()
 
-    def write_in_background(self) -> threading.Thread:
-        self._threads.append(threading.Thread(target=self._add_client().step, daemon=True))
+    def write_in_background(self, kind: str = "set") -> threading.Thread:
+        self._threads.append(threading.Thread(target=self._add_client(kind).step, daemon=True))
         self._threads[-1].start()
         return self._threads[-1]
 
     def has_written_since(self, moment: float) -> bool:
         return all(client.has_written_since(moment) for client in self.paced_clients)
 
-    def _add_client(self) -> Client:
-        self.clients.append(Client(self.daemon.socket, "set", f"{HASH_TAGS[0]}{self.name}:once{len(self.clients)}"))
+    def _add_client(self, kind: str) -> Client:
+        self.clients.append(Client(self.daemon.socket, kind, f"{HASH_TAGS[0]}{self.name}:once{len(self.clients)}"))
         return self.clients[-1]
 
 
@@ -85,5 +101,5 @@ def stop_and_check(lab: HostLab, apps: list[App]) -> list[oracle.Anomaly]:
     # On the router, no cut affects this daemon.
     witness = lab.start_holdfastd("witness")
     with resp.Connection(witness.socket, REPLY_SECONDS) as connection:
-        return [anomaly for client in clients_of(apps)
-                for anomaly in oracle.anomalies(client, final_state.read(client, masters, connection))]
+        return [anomaly for app in apps for client in app.clients
+                for anomaly in oracle.anomalies(client, final_state.read(client, masters, connection), app.guarantees)]

@@ -4,12 +4,16 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
+import cut_off_logout
 import event_check
+import exactly_once
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY, cold_start, cold_start_with_empty_master
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
-from hostlab.oracle import LOST, Symptoms
+from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RESENT, REPEATED, Symptoms
 from routine_events import EVENTS, kill_without_stale_reads
+
+import topology
 
 # Longer than any case, so that only Holdfast can cause a failover.
 SERVER_TIMEOUT_MILLISECONDS = 600_000
@@ -58,6 +62,15 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "lost master, asynchronous", Case(partial(lost_master, is_durable=False), small, NO_DURABILITY)
     if not plain.is_cluster:
         yield "lost master and lowest sentinel", Case(lost_master, replace(plain, has_lowest_sentinel_on_master=True))
+    yield "logout during a partition", Case(
+        cut_off_logout.check, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))
+    yield "paused daemon", Case(exactly_once.paused_daemon, plain)
+    yield "discarded job", Case(exactly_once.discarded_job, plain)
+    for name, check, symptom in (("discarded increment", exactly_once.discarded_increment, NOT_RESENT),
+                                 ("unanswered DEL", exactly_once.unanswered_delete, LOCKED_TWICE),
+                                 ("unanswered SET", exactly_once.unanswered_set, REPEATED)):
+        yield name, Case(check, plain)
+        yield f"control, {name} without exactly-once writes", Case(check, plain, ("--no-exactly-once",), symptom)
 
     for name, check in {"lost master": lost_master, "partition": partition,
                         "partial partition": partial_partition}.items():
@@ -89,6 +102,8 @@ QUICK = (
     "sentinel: crash and restart, busy disk",
     "cluster: control, kill without fast failover",
     "sentinel: control, lost host without detection",
+    "cluster: unanswered SET",
+    "sentinel: unanswered DEL",
     "cluster: lost replica",
     "cluster: lost master, TLS and ACLs",
     "sentinel: lost master and lowest sentinel",
@@ -104,4 +119,6 @@ QUICK = (
     "sentinel: replica stalls",
     "sentinel: lost replica",
     "sentinel: lost master, TLS and ACLs",
+    "sentinel: discarded job",
+    "sentinel: control, discarded increment without exactly-once writes",
 )

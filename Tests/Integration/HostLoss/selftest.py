@@ -1,13 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that the oracle reports each kind of anomaly, and that no verdict excuses one by mistake."""
 import unittest
+from dataclasses import replace
 
 from hostlab import oracle
-from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RETRIED, REDELIVERED, REPEATED, REVIVED
+from hostlab.guarantees import Guarantees
+from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RESENT, NOT_RETRIED, REDELIVERED, REPEATED, REVIVED
 from hostlab.workload import Client, Request
 
 from cases import CASES, QUICK
 from verdict import judge, judge_control
+
+STAMPED = Guarantees(is_exactly_once=True, wait_seconds=15, retries_slow_scripts=False)
+UNSTAMPED = replace(STAMPED, is_exactly_once=False)
 
 
 def client_with(kind: str, *requests: tuple[str, object, object]) -> Client:
@@ -20,7 +25,7 @@ def client_with(kind: str, *requests: tuple[str, object, object]) -> Client:
 
 class OracleTests(unittest.TestCase):
     def expect(self, client: Client, stored: object, *names: str) -> None:
-        self.assertEqual(tuple(anomaly.name for anomaly in oracle.anomalies(client, stored)), names)
+        self.assertEqual(tuple(anomaly.name for anomaly in oracle.anomalies(client, stored, UNSTAMPED)), names)
 
     def test_lists(self) -> None:
         client = client_with("script", ("script", 1, 1), ("script", 2, "UNCERTAIN"), ("script", 3, "NOMASTER"))
@@ -45,7 +50,7 @@ class OracleTests(unittest.TestCase):
         self.expect(client, [3])
         self.expect(client, [], LOST)
         self.expect(client, [1, 2, 3], REDELIVERED)
-        found = oracle.anomalies(client, [1, 2, 3])
+        found = oracle.anomalies(client, [1, 2, 3], UNSTAMPED)
         self.assertEqual(oracle.symptoms(found, [], crashes=1), {})
         self.assertIn(REDELIVERED, oracle.symptoms(2 * found, [], crashes=1))
 
@@ -59,6 +64,22 @@ class OracleTests(unittest.TestCase):
         for action, count, expected in (("script", 1, []), ("script", 2, ["UNCERTAIN"]), ("set", 1, [NOT_RETRIED])):
             client = client_with(action, *[(action, 1, "UNCERTAIN")] * count)
             self.assertEqual(list(oracle.symptoms([], [client], crashes=1)), expected)
+
+    def test_a_stamped_write_may_be_uncertain_only_if_it_took_effect(self) -> None:
+        for kind, first, second, with_effect, without_effect in (
+                ("counter", "increment", "increment", 2, 1), ("script", "script", "script", [1, 2], [1]),
+                ("queue", "push", "push", [1, 2], [1]), ("queue", "push", "pop", [], [1])):
+            client = client_with(kind, (first, 1, 1), (second, 2, "UNCERTAIN"))
+            for stored, guarantees, expected in (
+                    (with_effect, STAMPED, []), (without_effect, STAMPED, [NOT_RESENT]),
+                    (without_effect, UNSTAMPED, []), (without_effect, replace(STAMPED, wait_seconds=1), [])):
+                found = oracle.anomalies(client, stored, guarantees)
+                self.assertEqual(list(oracle.symptoms(found, [client], crashes=1)), expected)
+
+    def test_only_a_script_is_excused_by_a_hang(self) -> None:
+        self.assertFalse(STAMPED.must_resend("script", 3))
+        self.assertTrue(STAMPED.must_resend("increment", 3))
+        self.assertTrue(replace(STAMPED, retries_slow_scripts=True).must_resend("script", 3))
 
     def test_an_error_does_not_end_a_pause(self) -> None:
         client = client_with("set", *(("set", 1, reply) for reply in (b"OK", "NOMASTER", "NOMASTER", b"OK", b"OK")))

@@ -103,7 +103,7 @@ def run(lab: HostLab, plan: Plan, result: dict[str, Any]) -> None:
     finally:
         result.update(failovers=lab.failover_attempts(), errors=len(oracle.failures(clients_of(apps), began)))
     expect(not result["failovers"], "a false failover started")
-    found = stop_and_check(lab, apps)
+    found = [anomaly for anomaly in stop_and_check(lab, apps) if anomaly.name in oracle.ANOMALIES]
     result["lost"] = sum(anomaly.name == oracle.LOST for anomaly in found)
     expect(not found, f"the data is wrong: {oracle.symptoms(found, [], crashes=0)}")
     result["detected"] = _detects_real_loss(lab, apps)

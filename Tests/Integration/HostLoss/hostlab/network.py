@@ -25,9 +25,11 @@ ROUTER = "10.0.255.254"
 RULES = """
 add table ip router
 add set ip router blocked { type ipv4_addr . ipv4_addr; flags timeout; }
+add set ip router one_way { type ipv4_addr . ipv4_addr; }
 add chain ip router transit { type filter hook forward priority filter; }
 add rule ip router transit ip saddr . ip daddr @blocked drop
 add rule ip router transit ip daddr . ip saddr @blocked drop
+add rule ip router transit ip saddr . ip daddr @one_way drop
 """
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -109,9 +111,13 @@ class Network:
         elements = ", ".join(f"{host} . {other} {expiry}" for host in hosts for other in others)
         _nft(f"add element ip router blocked {{ {elements} }}")
 
+    def cut_one_way(self, source: str, destination: str) -> None:
+        """Drops the packets of only one direction."""
+        _nft(f"add element ip router one_way {{ {source} . {destination} }}")
+
     def heal(self) -> None:
         """Ends all cuts."""
-        _nft("flush set ip router blocked")
+        _nft("flush set ip router blocked\nflush set ip router one_way")
 
     def drop_packets(self, percent: int) -> None:
         """Drops this share of the packets between hosts, in each direction."""

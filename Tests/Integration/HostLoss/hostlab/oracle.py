@@ -5,6 +5,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
+from .guarantees import Guarantees
 from .workload import DISCONNECTED, Client, Request
 
 LOST, REPEATED, REDELIVERED = "lost writes", "repeated writes", "redelivered jobs"
@@ -14,6 +15,7 @@ ANOMALIES = (LOST, REPEATED, REDELIVERED, REVIVED, LOCKED_TWICE)
 AMBIGUOUS_CODES = ("UNCERTAIN", "UNREPLICATED", DISCONNECTED)
 NON_IDEMPOTENT_ACTIONS = ("increment", "push", "pop", "transaction", "script")
 NOT_RETRIED = "UNCERTAIN for an idempotent command"
+NOT_RESENT = "UNCERTAIN for a write that took no effect"
 
 # What went wrong in a run: each symptom's name, with details for the reader.
 Symptoms = dict[str, str]
@@ -37,21 +39,35 @@ def _check_items(history: list[Request], stored: list[int]) -> Iterator[tuple[st
             yield LOST, request
         elif counts[request.item] > int(_may_have_run(request)):
             yield REPEATED, request
+        elif request.code == "UNCERTAIN" and not counts[request.item]:
+            yield NOT_RESENT, request
+
+
+def _without_effect(in_doubt: list[Request], count: int) -> Iterator[tuple[str, Request]]:
+    """`count` of these requests took no effect. The data does not show which, so the most excusable are chosen."""
+    ranked = sorted(in_doubt, key=lambda request: (request.code == "UNCERTAIN",
+                                                   request.sent - (request.answered or math.inf)))
+    return ((NOT_RESENT, request) for request in ranked[:max(count, 0)] if request.code == "UNCERTAIN")
 
 
 def _check_counter(history: list[Request], stored: int) -> Iterator[tuple[str, Request]]:
     surviving: list[Request] = []
+    in_doubt: list[Request] = []
     highest = 0
     # The final value is judged like the reply to one more increment.
     for request in [*history, Request("increment", None, math.inf, math.inf, stored + 1)]:
-        highest += _may_have_run(request)
+        if not _may_have_run(request):
+            continue
+        highest += 1
         if not request.is_acknowledged:
+            in_doubt.append(request)
             continue
         while surviving and surviving[-1].reply >= request.reply:
             yield LOST, surviving.pop()
         yield from [(REPEATED, request)] * (request.reply - highest)
+        yield from _without_effect(in_doubt, highest - request.reply)
         surviving.append(request)
-        highest = request.reply
+        highest, in_doubt = request.reply, []
 
 
 def _check_queue(history: list[Request], stored: list[int]) -> Iterator[tuple[str, Request]]:
@@ -64,12 +80,16 @@ def _check_queue(history: list[Request], stored: list[int]) -> Iterator[tuple[st
         else:
             remaining.append(int(pop.reply))
     # Each pop without a definite outcome may have taken one job.
-    unseen = sum(_may_have_run(pop) and not pop.is_acknowledged for pop in pops)
-    for name, push in _check_items([request for request in history if request.action == "push"], remaining):
-        if name == LOST and unseen:
+    in_doubt = [pop for pop in pops if _may_have_run(pop) and not pop.is_acknowledged]
+    unseen = len(in_doubt)
+    found = _check_items([request for request in history if request.action == "push"], remaining)
+    for name, push in sorted(found, key=lambda each: each[0] != LOST):
+        if name in (LOST, NOT_RESENT) and unseen:
             unseen -= 1
         else:
             yield name, push
+    # The backlog keeps the queue from running empty, so a pop that took no job did not run.
+    yield from _without_effect(in_doubt, unseen)
 
 
 def _check_sessions(history: list[Request], live: set[bytes]) -> Iterator[tuple[str, Request]]:
@@ -90,9 +110,10 @@ _CHECKS: dict[str, Callable[[list[Request], Any], Iterator[tuple[str, Request]]]
     "script": _check_items, "session": _check_sessions, "lock": _check_locks}
 
 
-def anomalies(client: Client, stored: Any) -> list[Anomaly]:
+def anomalies(client: Client, stored: Any, guarantees: Guarantees) -> list[Anomaly]:
     """`stored` is what `final_state.read` returns for this client."""
-    return [Anomaly(name, client.key, request) for name, request in _CHECKS[client.kind](client.history, stored)]
+    return [Anomaly(name, client.key, request) for name, request in _CHECKS[client.kind](client.history, stored)
+            if name != NOT_RESENT or guarantees.must_resend(request.action, request.answered - request.sent)]
 
 
 def failures(clients: Iterable[Client], since: float = 0.0, until: float = math.inf) -> list[Request]:
@@ -118,18 +139,21 @@ def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, sinc
     """The anomalies, and these clients' error codes, beyond what the manual allows for this many crashes of masters.
 
     A crash affects the one request that a client has in flight: a non-idempotent command may return UNCERTAIN, and a
-    popped job may be delivered again. Any other failover can cause the latter too.
+    popped job may be delivered again. Any other failover can cause the latter too. With exactly-once writes, a write
+    that took no effect must not return UNCERTAIN.
     """
     requests = collections.defaultdict(list)
     redeliveries = collections.Counter(each.key for each in found if each.name == REDELIVERED)
     for name, key, request in found:
-        if name != REDELIVERED or redeliveries[key] > max(crashes, failovers):
+        if name in ANOMALIES and (name != REDELIVERED or redeliveries[key] > max(crashes, failovers)):
             requests[name].append(request)
     for client in clients:
         allowed = crashes
         for request in failures([client], since, until):
             if request.code == "UNCERTAIN" and request.action not in NON_IDEMPOTENT_ACTIONS:
                 requests[NOT_RETRIED].append(request)
+            elif Anomaly(NOT_RESENT, client.key, request) in found:
+                requests[NOT_RESENT].append(request)
             elif request.code == "UNCERTAIN" and allowed:
                 allowed -= 1
             else:
