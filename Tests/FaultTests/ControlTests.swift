@@ -55,6 +55,67 @@ struct ControlTests {
     #expect(try await #require(unprotected).lostJobs(on: master).count > 0)
   }
 
+  // MARK: Exactly-once writes
+
+  private static func withRelay(
+    isExactlyOnce: Bool, _ body: @Sendable (Topology, Daemon, Relay) async throws -> Void
+  ) async throws {
+    try await withLab(
+      .slowToFailOver { $0.relayed = true },
+      arguments: setting("durability.exactlyOnce=\(isExactlyOnce)")
+    ) { lab, daemon in
+      let guarantees = try Guarantees(of: daemon)
+      #expect(guarantees.isInSync && guarantees.isExactlyOnce == isExactlyOnce)
+      try await body(lab, daemon, #require(lab.initialMaster.relay))
+    }
+  }
+
+  @Test(arguments: [true, false]) func exactlyOnceResendsALostWrite(isOn: Bool) async throws {
+    try await Self.withRelay(isExactlyOnce: isOn) { lab, daemon, relay in
+      let keys = ["load:count:0", "load:list:0"]
+      let history = try await Load.on(daemon, counters: 1) { load in
+        load.demandExactlyOnce()
+        for key in keys {
+          relay.mode = .cutRequest(containing: key)
+          try await eventually("a dropped write") { relay.mode == .pass }
+          try await load.waitForProgress(50)
+        }
+      }
+      if isOn { return try await history.verify(at: lab.initialMaster) }
+      let issues = try await HarnessTests.issues { try await history.verify(at: lab.initialMaster) }
+      let expected = keys.map { "\($0): UNCERTAIN for a write that took no effect" }
+      #expect(issues.flatMap(\.comments).map(\.rawValue) == expected)
+    }
+  }
+
+  @Test(arguments: [true, false]) func exactlyOnceKeepsAnotherHostsWrite(isOn: Bool) async throws {
+    try await Self.withRelay(isExactlyOnce: isOn) { lab, daemon, relay in
+      try await withDaemon(await Daemon.start(for: lab)) { other in
+        let (key, master, isCut) = (SharedKey("contended"), lab.initialMaster, Flag())
+        let (first, second) = try await (daemon.connect(), other.connect())
+        for _ in 0..<10 {
+          for client in [first, second] { try await key.send(.increment, on: client) }
+        }
+        relay.beforeCut = {
+          daemon.freeze()
+          isCut.set()
+        }
+        relay.mode = .cutReply(containing: key.name)
+        let write = Task { try await key.send(.set(1000), on: first) }
+        try await eventually("a lost reply") { isCut.isSet }
+        try await eventually("the write") {
+          try await master.query(["GET", key.name]).text == "1000"
+        }
+        try await key.send(.increment, on: second)
+        daemon.thaw()
+        #expect(try await write.value == .okay)
+        if isOn { return try await key.verify(on: master) }
+        let issues = try await HarnessTests.issues { try await key.verify(on: master) }
+        #expect(issues.flatMap(\.comments).contains { $0.rawValue.contains("not linearizable") })
+      }
+    }
+  }
+
   // MARK: Fast failover
 
   /// Several times as long as a fast failover takes.

@@ -53,7 +53,7 @@ struct DurabilityTests {
           !(frozen.time + .milliseconds(100)...killed.time ~= $0.acknowledged)
         },
         "acknowledged while no replica could have it")
-      try await history.verify(at: try await lab.masterAgreed(with: daemon))
+      try await history.verify(at: try await lab.masterAgreed(with: daemon), mayLackReplicas: true)
     }
   }
 

@@ -9,7 +9,7 @@ struct FailoverTests {
   @Test(
     "kill -9: a pause, no error; the old master's return changes nothing")
   func kill() async throws {
-    try await withLab { lab, daemon in
+    try await withSharedKeys { lab, daemon in
       try await lab.killMasterUnderLoad(daemon) { old, load in
         // It says that it is master until the sentinels demote it, and nobody may write there.
         try await old.restart()
@@ -21,12 +21,12 @@ struct FailoverTests {
 
   @Test("SIGSTOP, promotion, SIGCONT: nothing acknowledged is lost")
   func freeze() async throws {
-    try await withLab { lab, daemon in try await lab.freezeMasterUnderLoad(daemon) }
+    try await withSharedKeys { lab, daemon in try await lab.freezeMasterUnderLoad(daemon) }
   }
 
   @Test("SENTINEL FAILOVER: no error, nothing lost")
   func planned() async throws {
-    try await withLab { lab, daemon in
+    try await withSharedKeys { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -172,7 +172,7 @@ struct FailoverTests {
 
   @Test("Data survives if the old master restarts empty right after a promotion")
   func emptyAfterPromotion() async throws {
-    try await withLab { lab, daemon in
+    try await withSharedKeys { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -23,7 +23,7 @@ struct FastFailoverFaultTests {
       #expect(recorder.first("+sdown") == nil)
       try await lab.waitUntilAgreed()
       try await history.verify(
-        at: try await lab.masterAgreed(with: daemon), excused: isDurable ? [] : [killed.lag])
+        at: try await lab.masterAgreed(with: daemon), excused: [killed.lag])
       let report = try await daemon.firstFailover()
       #expect(report.text("kind") == "crash" && report.number("hastened-ms") != nil, "\(report)")
       #expect(report.text("outcome") == "switched")

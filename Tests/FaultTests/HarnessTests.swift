@@ -67,6 +67,26 @@ struct HarnessTests {
     #expect(machine.attempts == 1)
   }
 
+  @Test("The settings decide whether a lost write or UNREPLICATED can be excused")
+  func allowances() async throws {
+    try await Topology.withSingle { lab in
+      let (node, now) = (lab.initialMaster, ContinuousClock.now)
+      for isOn in [true, false] {
+        let guarantees = Guarantees(isReplicated: isOn, isInSync: isOn)
+        let lost = History(guarantees: guarantees, counters: ["n": .init(acknowledged: [now])])
+        let losses = try await Self.issues { try await lost.verify(at: node, excused: [now...now]) }
+        #expect(losses.isEmpty == !isOn)
+        let unreplicated = History(guarantees: guarantees, errorCounts: ["UNREPLICATED": 1])
+        for mayLackReplicas in [true, false] {
+          let errors = try await Self.issues {
+            try await unreplicated.verify(at: node, mayLackReplicas: mayLackReplicas)
+          }
+          #expect(errors.isEmpty == (isOn && mayLackReplicas))
+        }
+      }
+    }
+  }
+
   @Test("A thrown timeout fails the test, even during a stall")
   func errorDuringStall() async throws {
     let machine = Machine()
@@ -132,7 +152,7 @@ struct HarnessTests {
   }
 
   /// The issues that `body` records. They do not fail the current test.
-  private static func issues(
+  static func issues(
     _ body: @Sendable () async throws -> Void
   ) async throws -> [Issue] {
     let issues = Held<[Issue]>([])

@@ -29,6 +29,8 @@ struct History: Sendable {
     var acknowledged: [ContinuousClock.Instant] = []
     /// Answered `UNCERTAIN` or `UNREPLICATED`: it may count or not.
     var uncertain = 0
+    /// How many of those must count, because their reply ``provesEffect(_:after:)``.
+    var proven = 0
     /// Errors that say that nothing was executed.
     var refused: [String] = []
     /// Replies beyond what this client can have added up.
@@ -39,10 +41,13 @@ struct History: Sendable {
   struct List: Sendable {
     var acknowledged: [Int: ContinuousClock.Instant] = [:]
     var uncertain: Set<Int> = []
+    /// Those that must be stored, because their reply ``provesEffect(_:after:)``.
+    var proven: Set<Int> = []
 
     static func element(_ round: Int, of key: String) -> String { "\(key)=\(round)" }
   }
 
+  var guarantees = Guarantees()
   var writes: [Write] = []
   var wrongReads: [WrongRead] = []
   /// Errors that a session's request saw.
@@ -59,8 +64,14 @@ extension History {
   /// The longest that a request waits by default, and what a busy machine adds.
   static let longestDefaultWait = Duration.seconds(17)
 
-  /// Counts an error reply; one that a session's request sees (any but `UNREPLICATED`, which says
-  /// that it was written) is kept.
+  /// A stamped write that took no effect is retried until its deadline. An earlier `UNCERTAIN`
+  /// therefore means that only the reply was lost.
+  func provesEffect(_ reply: RESPValue, after wait: Duration) -> Bool {
+    guarantees.isExactlyOnce && reply.errorWord == "UNCERTAIN" && wait < guarantees.deadline
+  }
+
+  /// Counts an error reply, and keeps that of a session's request. `UNREPLICATED` is judged by its
+  /// count.
   mutating func note(_ reply: RESPValue, to command: String) {
     let word = reply.errorWord ?? "no error"
     errorCounts[word, default: 0] += 1
@@ -73,37 +84,45 @@ extension History {
   /// beyond its deadline.
   ///
   /// - Parameters:
-  ///   - excused: what was acknowledged in this time may be lost (as replication is asynchronous),
-  ///     and must be whole otherwise.
+  ///   - excused: writes that were acknowledged in these periods may be lost, except with in-sync
+  ///     durability.
+  ///   - mayLackReplicas: the fault leaves fewer replicas than replicated writes wait for.
   ///   - mayRefuse: for want of a master within their time, requests may have been answered
-  ///     `NOMASTER`, and those under way when it was lost `UNCERTAIN`.
+  ///     `NOMASTER`, and those under way when it was lost `UNCERTAIN` or `UNREPLICATED`.
   ///   - longest: the longest that any request may have waited.
   func verify(
-    at node: Node, excused: [TimeSpan] = [], mayRefuse: Bool = false,
-    longest: Duration = longestDefaultWait
+    at node: Node, excused: [TimeSpan] = [], mayLackReplicas: Bool = false,
+    mayRefuse: Bool = false, longest: Duration = longestDefaultWait
   ) async throws {
-    try await verify(owner: { _ in node }, excused: excused, mayRefuse: mayRefuse, longest: longest)
+    try await verify(
+      owner: { _ in node }, excused: excused, mayLackReplicas: mayLackReplicas,
+      mayRefuse: mayRefuse, longest: longest)
   }
 
   /// The same for keys that are spread over several masters.
   func verify(
-    owner: @escaping KeyOwner, excused: [TimeSpan] = [], mayRefuse: Bool = false,
-    longest: Duration = longestDefaultWait
+    owner: @escaping KeyOwner, excused: [TimeSpan] = [], mayLackReplicas: Bool = false,
+    mayRefuse: Bool = false, longest: Duration = longestDefaultWait
   ) async throws {
     let isTimeout = { (error: String) in ["NOMASTER", "UNCERTAIN"].contains(where: error.contains) }
     #expect(errors.filter { !isTimeout($0) } == [])
     let timeouts = errors.filter(isTimeout)
     expectInTime(mayRefuse || timeouts.isEmpty, "requests timed out: \(timeouts)")
     expectInTime(longestWait <= longest, "a request waited \(longestWait), more than \(longest)")
+    if let count = errorCounts["UNREPLICATED"] {
+      #expect(guarantees.isReplicated, "\(count) asynchronous writes were UNREPLICATED")
+      expectInTime(
+        mayLackReplicas || mayRefuse, "\(count) writes were UNREPLICATED despite enough replicas")
+    }
+    let excused = guarantees.isInSync ? [] : excused
     verifyReplies(excused)
     try await verifyWrites(owner, excused)
     try await verifyCounters(owner, excused)
     try await verifyLists(owner, excused)
   }
 
-  /// The same for a master that sentinels have replaced. Excused is what they alone are to blame
-  /// for: a second failover, and votes that were split, after which the next election comes too
-  /// late.
+  /// The same for a master that sentinels have replaced. After split votes, the next election may
+  /// come too late for a request. Without in-sync durability, a second failover may lose writes.
   func verify(
     at node: Node, replacing old: Node, _ recorder: EventRecorder, excused: [TimeSpan] = []
   ) async throws {
@@ -160,6 +179,9 @@ extension History {
       #expect(
         Int64(certain)...Int64(acknowledged + counter.uncertain) ~= value,
         "\(key): \(certain) to \(acknowledged) acknowledged, \(counter.uncertain) uncertain")
+      #expect(
+        counter.proven == 0 || value >= Int64(certain + counter.proven),
+        "\(key): UNCERTAIN for a write that took no effect")
     }
   }
 
@@ -178,6 +200,8 @@ extension History {
       #expect(unasked.sorted() == [], "\(key): refused, and yet executed")
       let lost = list.acknowledged.filter { !held.contains($0.key) && !excused.cover($0.value) }
       #expect(lost.keys.sorted() == [], "\(key): acknowledged and lost")
+      #expect(
+        list.proven.subtracting(held) == [], "\(key): UNCERTAIN for a write that took no effect")
     }
   }
 }
@@ -200,9 +224,8 @@ extension EventRecorder {
   }
 
   /// Sentinel may replace the node it has just promoted, though it lives (a sentinel that restarts
-  /// its count of a master's silence takes it for down at once). What was written there in between
-  /// is lost by that, whoever wrote it: the time from the promotion to the last switch, if it
-  /// happened.
+  /// its count of a master's silence takes it for down at once). That loses asynchronous writes.
+  /// Returns the time from the promotion to the last switch, if it happened.
   func secondFailover(after first: Node) -> [TimeSpan] {
     let isOther: (SentinelEvent) -> Bool = {
       $0.channel == "+try-failover" && !$0.payload.hasSuffix(" \(first.port)")

@@ -31,7 +31,7 @@ import Testing
 
   /// The crashes take turns: the master, the master while a replica lags, and a replica.
   private func series(of count: Int, seed: UInt64) async throws {
-    try await withLab(Self.relayed) { lab, daemon in
+    try await withSharedKeys(Self.relayed) { lab, daemon in
       try await lab.shortenSentinelTimers()
       var random = SimulationRandom(state: seed)
       let queue = try await JobQueue.run(on: daemon) { queue in
@@ -80,7 +80,7 @@ import Testing
   // MARK: Cluster
 
   @Test func aShardWithTwoReplicasSurvivesAnyOneNode() async throws {
-    try await ClusterRig.with { rig in
+    try await ClusterRig.withSharedKeys { rig in
       let shard = rig.shards[0]
       let queue = try await JobQueue.run(on: rig.daemon, key: shard.key("jobs")) { queue in
         try shard.replica.freeze()

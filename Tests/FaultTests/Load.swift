@@ -15,7 +15,7 @@ final class Load: Sendable {
   private let endpoint: Endpoint
   private let name: String
   private let mayDaemonEnd: Bool
-  private let history = Mutex(History())
+  private let history: Mutex<History>
   private let isStopping = Atomic(false)
   private let running = Atomic(0)
 
@@ -30,6 +30,7 @@ final class Load: Sendable {
     endpoint = daemon.endpoint
     self.name = name
     self.mayDaemonEnd = mayDaemonEnd
+    history = Mutex(History(guarantees: try Guarantees(of: daemon)))
     for worker in 0..<sessions { try start { try self.writeSessions(worker) } }
     for worker in 0..<counters { try start { try self.count(worker) } }
     for worker in 0..<lists { try start { try self.append(worker) } }
@@ -51,6 +52,9 @@ final class Load: Sendable {
     }
     return try await load.stop()
   }
+
+  /// For a control: judges later writes as if the daemon had exactly-once writes.
+  func demandExactlyOnce() { history.withLock { $0.guarantees.isExactlyOnce = true } }
 
   /// Waits for so many more acknowledged writes.
   func waitForProgress(_ writes: Int = 200) async throws {
@@ -85,7 +89,7 @@ final class Load: Sendable {
       round += 1
       let key = "\(name):\(worker):\(round)"
       let value = "\(key)=\(UInt32.random(in: 0...UInt32.max))"
-      let reply = try timed { try client.command(["SETEX", key, "3600", value]) }
+      let (reply, _) = try timed { try client.command(["SETEX", key, "3600", value]) }
       if reply == .simple("OK") {
         let write = History.Write(key: key, value: value, acknowledged: .now)
         mine.append(write)
@@ -95,7 +99,7 @@ final class Load: Sendable {
       }
       // Mostly a recent one: what was written just before something broke.
       if let write = mine.suffix(10).randomElement(using: &random) {
-        let reply = try timed { try client.command(["GET", write.key]) }
+        let (reply, _) = try timed { try client.command(["GET", write.key]) }
         if case .error = reply {
           history.withLock { $0.note(reply, to: "GET") }
         } else if reply != .text(write.value) {
@@ -113,7 +117,7 @@ final class Load: Sendable {
     var asked: Int64 = 0
     while !isStopping.load(ordering: .relaxed) {
       asked += 1
-      let reply = try timed { try client.command(["INCR", key]) }
+      let (reply, wait) = try timed { try client.command(["INCR", key]) }
       history.withLock { history in
         switch reply {
         case .integer(let value):
@@ -121,6 +125,7 @@ final class Load: Sendable {
           if !(1...asked ~= value) { history.counters[key]?.wrongReplies.append(value) }
         case .error where ["UNCERTAIN", "UNREPLICATED"].contains(reply.errorWord):
           history.counters[key]?.uncertain += 1
+          if history.provesEffect(reply, after: wait) { history.counters[key]?.proven += 1 }
           history.note(reply, to: "INCR")
         case .error(let text) where text.hasPrefix("NOMASTER "):
           history.counters[key]?.refused.append(text)
@@ -140,13 +145,14 @@ final class Load: Sendable {
     while !isStopping.load(ordering: .relaxed) {
       round += 1
       let element = History.List.element(round, of: key)
-      let reply = try timed { try client.command(["RPUSH", key, element]) }
+      let (reply, wait) = try timed { try client.command(["RPUSH", key, element]) }
       history.withLock { history in
         switch reply {
         case .integer(let length) where 1...Int64(round) ~= length:
           history.lists[key]?.acknowledged[round] = .now
         case .error where ["UNCERTAIN", "UNREPLICATED"].contains(reply.errorWord):
           history.lists[key]?.uncertain.insert(round)
+          if history.provesEffect(reply, after: wait) { history.lists[key]?.proven.insert(round) }
           history.note(reply, to: "RPUSH")
         case .error(let text) where text.hasPrefix("NOMASTER "):
           history.note(reply, to: "RPUSH")
@@ -157,7 +163,7 @@ final class Load: Sendable {
     }
   }
 
-  private func timed(_ work: () throws -> RESPValue) rethrows -> RESPValue {
+  private func timed(_ work: () throws -> RESPValue) rethrows -> (RESPValue, Duration) {
     let start = ContinuousClock.now
     let reply = try work()
     let wait = ContinuousClock.now - start
@@ -165,7 +171,7 @@ final class Load: Sendable {
       history.requests += 1
       history.longestWait = max(history.longestWait, wait)
     }
-    return reply
+    return (reply, wait)
   }
 }
 

@@ -11,7 +11,8 @@ struct PartitionTests {
   @Test("Cut off from only the master: requests wait and resume without a failover")
   func fromMaster() async throws {
     let arguments = setting("redis.commandTimeoutMilliseconds=700")
-    try await withLab(.recommended { $0.relayed = true }, arguments: arguments) { lab, daemon in
+    try await withSharedKeys(.recommended { $0.relayed = true }, arguments: arguments) {
+      lab, daemon in
       let master = lab.initialMaster
       let history = try await Load.on(daemon) { load in
         lab.cutClients(from: [master])
@@ -186,14 +187,12 @@ struct PartitionTests {
 
   @Test("If the master's host drops all packets, requests continue on the new master")
   func halfOpenMaster() async throws {
-    try await withLab(Self.relayed) { lab, daemon in
+    try await withSharedKeys(Self.relayed) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let silenced = RecordedTime()
       let history = try await Load.on(daemon) { load in
         old.relay?.mode = .drop
-        silenced.mark()
         try await lab.waitForPromotion(insteadOf: old)
         try await daemon.waitUntilServing(insteadOf: old)
         try await load.waitForProgress()
@@ -205,7 +204,7 @@ struct PartitionTests {
       history.expectWork()
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon),
-        replacing: old, recorder, excused: [silenced.lag])
+        replacing: old, recorder)
     }
   }
 }

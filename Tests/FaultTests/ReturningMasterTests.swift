@@ -11,10 +11,8 @@ struct ReturningMasterTests {
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
-      let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
         await old.kill()
-        killed.mark()
         try await lab.waitForPromotion(insteadOf: old)
         try await old.restart()
         let sightings = try await Self.watch(old, load)
@@ -23,7 +21,7 @@ struct ReturningMasterTests {
       history.expectWork()
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon),
-        replacing: old, recorder, excused: [killed.lag])
+        replacing: old, recorder)
     }
   }
 

@@ -79,21 +79,15 @@ struct StaleConnectionFaultTests {
     let arguments = setting("redis.commandTimeoutMilliseconds=600")
     try await withLab(.quickToFailOver(), arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
-      let recorder = try await EventRecorder.start(lab)
-      defer { recorder.stop() }
-      let frozen = RecordedTime()
       let history = try await Load.on(daemon) { load in
         let absolute = try await daemon.connect()
         let once = try await daemon.connect()
         #expect(try await once.command("SET", "n", "1") == .simple("OK"))
         try await Self.waitForReplicas(of: old)
         old.freeze()
-        frozen.mark()
         try once.sendImmediately(["INCRBY", "n", "7"])
         try absolute.sendImmediately(["SET", "k", "stale"])
-        // Behind another client's `WAIT`, the increment stays unsent and runs on the new master.
-        let increment = try await once.receive()
-        #expect(increment.errorWord == "UNCERTAIN" || increment == .integer(8), "\(increment)")
+        #expect(try await once.receive() == .integer(8))
         #expect(try await absolute.receive() == .simple("OK"))
         try await lab.waitForPromotion(insteadOf: old)
         try await daemon.waitUntilServing(insteadOf: old)
@@ -105,13 +99,9 @@ struct StaleConnectionFaultTests {
       }
       history.expectWork()
       let master = try await lab.masterAgreed(with: daemon)
-      let excused = recorder.secondFailover(after: old)
-      // What no replica had yet is lost with any master that falls silent.
-      try await history.verify(at: master, excused: excused + [frozen.lag])
-      if excused.isEmpty {
-        #expect(try await master.query(["GET", "k"]) == .text("newer"))
-        #expect(try await master.query(["GET", "n"]) == .text("100"))
-      }
+      try await history.verify(at: master)
+      #expect(try await master.query(["GET", "k"]) == .text("newer"))
+      #expect(try await master.query(["GET", "n"]) == .text("100"))
     }
   }
 }

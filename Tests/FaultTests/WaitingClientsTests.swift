@@ -11,8 +11,6 @@ struct WaitingClientsTests {
   func fiveHundred() async throws {
     try await withLab(.quickToFailOver()) { lab, daemon in
       let old = lab.initialMaster
-      let recorder = try await EventRecorder.start(lab)
-      defer { recorder.stop() }
       let crowd = try await Self.connect(daemon)
       try await daemon.waitForClients(Self.count + 1)
       #expect(try await old.query(["WAIT", "2", "5000"]) == .integer(2))
@@ -43,9 +41,7 @@ struct WaitingClientsTests {
       // client.
       let received = Int(try await master.info("stats")["total_connections_received"] ?? "")
       #expect(try #require(received) < Self.count / 2)
-      if recorder.secondFailover(after: old).isEmpty {
-        #expect(try await master.query(["GET", "crowd:sum"]) == .text("\(Self.count)"))
-      }
+      #expect(try await master.query(["GET", "crowd:sum"]) == .text("\(Self.count)"))
     }
   }
 

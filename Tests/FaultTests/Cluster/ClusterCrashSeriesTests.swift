@@ -47,7 +47,7 @@ struct ClusterCrashSeriesTests {
     var (writeCount, lostCount) = (0, 0)
     for history in histories {
       history.expectWork()
-      try await history.verify(owner: owner)
+      try await history.verify(owner: owner, mayLackReplicas: true)
       let lost = try await history.lostWrites(owner: owner)
       writeCount += history.writes.count
       lostCount += lost.count

@@ -27,7 +27,7 @@ struct ClusterFailoverTests {
 
   @Test("Fast failover replaces a dead master, and leaves a planned failover alone")
   func fastAndPlannedFailover() async throws {
-    try await ClusterRig.with(.slowToFailOverWithTwoReplicas) { rig in
+    try await ClusterRig.withSharedKeys(.slowToFailOverWithTwoReplicas) { rig in
       try await Self.plannedFailover(rig, rig.shards[0])
       try await Self.killWithFastFailover(rig, rig.shards[1])
     }
