@@ -3,6 +3,7 @@ import RESP
 import RedisLab
 import Synchronization
 import TestSupport
+import Testing
 
 /// One client of each daemon for each ``SharedKey``.
 private final class SharedKeyLoad: Sendable {
