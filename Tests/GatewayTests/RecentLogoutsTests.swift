@@ -26,6 +26,26 @@ import Testing
     #expect(folder.read("logouts").hasPrefix("holdfast-logouts 1\n"))
   }
 
+  @Test(arguments: [[], [1]] as [[UInt8]])
+  func logoutsOfUsersWithoutSessionsDisplaceNoOther(formerEpoch: [UInt8]) throws {
+    let folder = try TestDirectory()
+    let directory = try StateDirectory(folder.path)
+    var real = logout(of: "ann")
+    real.members = [Array("s:1f".utf8)]
+    let empty = (0..<2500).map { number in
+      var empty = logout(of: "\(number)")
+      empty.epoch?.former = formerEpoch
+      return empty
+    }
+    let old = RecentLogouts(directory, queue: queue)
+    for each in [real] + empty + [real] { old.add(each, isExplicit: true) }
+    queue.sync { old.save() }
+    let new = RecentLogouts(directory, queue: queue)
+    new.load(hasPlainIDs: false)
+    let kept: [PendingRevocation] = [real] + empty.suffix(2000) + [real]
+    #expect(new.all == kept)
+  }
+
   @Test func oldAndDamagedLinesAreSkipped() throws {
     let folder = try TestDirectory()
     let lines = ["1", "\(Int64.min)", "x", "\(Int64.max)"].map { "\($0) 1 61:01:02\n" }

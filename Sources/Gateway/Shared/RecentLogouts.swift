@@ -9,26 +9,47 @@ import Sessions
 /// Each line of the file `logouts` has a Unix time in milliseconds, `1` for an explicit logout or
 /// else `0`, and a line of a ``RevocationFile``.
 final class RecentLogouts: Sendable {
+  /// Each kind has its own limit, so that a flood of one kind displaces no other.
+  private enum Kind {
+    case logout
+    /// A logout everywhere that found no session. Its epoch still revokes unindexed ones.
+    case epochOnly
+    case markerOnly
+    case sideEffect
+  }
+
   private struct Entry {
     var logout: PendingRevocation
     let time: Int64
     let isExplicit: Bool
-  }
 
-  private struct State {
-    /// By ``Entry/isExplicit``, so that regenerations and evictions displace no logout.
-    var lists: [Bool: ArraySlice<Entry>] = [:]
-    var isDirty = false
-
-    var entries: [Entry] { Array(lists[true, default: []] + lists[false, default: []]) }
-
-    mutating func append(_ entry: Entry) {
-      if lists[entry.isExplicit]?.count == countMax { lists[entry.isExplicit]?.removeFirst() }
-      lists[entry.isExplicit, default: []].append(entry)
+    var kind: Kind {
+      guard isExplicit else { return .sideEffect }
+      if logout.carriesOnlyMarker { return .markerOnly }
+      let isEmpty = logout.members.isEmpty && logout.handlesAlone.isEmpty
+      return isEmpty && logout.epoch?.user.isEmpty == false ? .epochOnly : .logout
     }
   }
 
-  /// Leaves most of the limit on pending revocations to those that were never confirmed.
+  private struct State {
+    var lists: [Kind: ArraySlice<(number: UInt64, entry: Entry)>] = [:]
+    var lastNumber: UInt64 = 0
+    var isDirty = false
+
+    var entries: [Entry] {
+      let all: [Entry] = lists.values.joined().sorted { $0.number < $1.number }.map { $0.entry }
+      return all.filter(\.isExplicit) + all.filter { !$0.isExplicit }
+    }
+
+    mutating func append(_ entry: Entry) {
+      let kind = entry.kind
+      if lists[kind]?.count == countMax { lists[kind]?.removeFirst() }
+      lastNumber += 1
+      lists[kind, default: []].append((lastNumber, entry))
+    }
+  }
+
+  /// For each kind. Leaves room among the pending revocations for those that were never confirmed.
   private static let countMax = 2000
   /// Much shorter than the life of a logout marker, which makes a needless repeat harmless.
   private static let ageMillisecondsMax: Int64 = 86_400_000
@@ -72,7 +93,7 @@ final class RecentLogouts: Sendable {
   /// Explicit logouts come first, in their original order.
   var all: [PendingRevocation] {
     let now = Self.now
-    return state.withLockedValue(\.entries).compactMap { entry in
+    return state.withLockedValue { $0 }.entries.compactMap { entry in
       var logout = entry.logout
       let age = max(0, now - entry.time)
       logout.delayMilliseconds = max(0, logout.delayMilliseconds - age)
@@ -98,11 +119,11 @@ final class RecentLogouts: Sendable {
 
   /// Writes any changes. Must be called on the queue.
   func save() {
-    let entries: [Entry]? = state.withLockedValue { state in
+    let changed: State? = state.withLockedValue { state in
       defer { state.isDirty = false }
-      return state.isDirty ? state.entries : nil
+      return state.isDirty ? state : nil
     }
-    guard let entries, let file else { return }
+    guard let entries = changed?.entries, let file else { return }
     var bytes = Self.header
     for entry in entries {
       bytes += "\(entry.time) \(entry.isExplicit ? 1 : 0) ".utf8
