@@ -20,10 +20,11 @@ extension HoldfastClient.Configuration {
   }
 
   /// Puts a session command into the namespace. Returns `nil` if the command needs no change.
-  func inNamespace(_ words: [[UInt8]]) -> [[UInt8]]? {
-    guard let namespaceSelector, let first = words.first else { return nil }
+  func inNamespace(_ words: [[UInt8]], labels: () -> Set<String>) -> [[UInt8]]? {
+    guard var selector = namespaceSelector, let first = words.first else { return nil }
     let name = String(decoding: first, as: UTF8.self).uppercased()
     guard name.hasPrefix("SESSION."), name != "SESSION.IN" else { return nil }
-    return [Array("SESSION.IN".utf8), Array(namespaceSelector.utf8)] + words
+    if namespaceSince != nil { selector += labels().sorted().map { ",\($0)" }.joined() }
+    return [Array("SESSION.IN".utf8), Array(selector.utf8)] + words
   }
 }

@@ -2,6 +2,7 @@
 import NIOCore
 import NIOPosix
 import RESP
+import Synchronization
 
 /// A client for the session commands of a Holdfast daemon.
 ///
@@ -78,6 +79,8 @@ public final class HoldfastClient: SessionStore, RevocationSource {
   }
 
   let configuration: Configuration
+  /// The labels of this client's managers. A namespace adopts no session with another label.
+  let labels = Mutex<Set<String>>([])
   private let connector: Connector
   private let changes: ConnectionPool
   /// A separate pool, so that waiters cannot keep a lock's holder from releasing it.
@@ -141,7 +144,7 @@ public final class HoldfastClient: SessionStore, RevocationSource {
 
   private func ask(_ words: [[UInt8]], _ wait: Duration) async throws -> RESPValue {
     let isPooled = needsOwnConnection(words)
-    guard let wrapped = configuration.inNamespace(words) else {
+    guard let wrapped = configuration.inNamespace(words, labels: { labels.withLock { $0 } }) else {
       return try await ask(words, wait, isPooled)
     }
     do {

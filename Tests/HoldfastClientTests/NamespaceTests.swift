@@ -33,6 +33,17 @@ import Testing
     }
   }
 
+  @Test func anAdoptingClientSendsItsManagersLabel() throws {
+    var configuration = HoldfastClient.Configuration()
+    (configuration.namespace, configuration.namespaceSince) = ("shop", 1)
+    let client = HoldfastClient(configuration)
+    let label = try WebSessionManager(store: client).label
+    let words = configuration.inNamespace([Array("SESSION.GET".utf8)]) {
+      client.labels.withLock { $0 }
+    }
+    #expect(words?[1] == Array("shop@1,\(label)".utf8))
+  }
+
   @Test func warnsOnceAboutADatabaseNumber() throws {
     let browser = try Browser(WebSessionManager(url: "redis://127.0.0.1/3").store)
     for _ in 0..<2 { _ = browser.session() }

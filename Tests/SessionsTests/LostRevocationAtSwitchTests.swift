@@ -65,6 +65,19 @@ import Testing
     }
   }
 
+  @Test func theRetryEndsSessionsThatAwaitedAdoption() async throws {
+    try await withSessions { rig, unnamed in
+      let (shop, id) = (try shop(rig), text(try unnamed.create("cart", "USER", "ann")))
+      let failOver = try snapshot(unnamed)
+      shop.isConfirming = false
+      try shop.run("LOGOUTALL", "ann")
+      let pending = try #require(shop.last?.pendingRevocations)
+      try failOver()
+      try retry(pending, rig)
+      #expect(try unnamed.run("GET", id).word == "nil")
+    }
+  }
+
   @Test func theRetryOfALogoutThatSurvivedSparesLaterLogins() async throws {
     try await withSessions { rig, _ in
       let (early, other) = (try shop(rig, secondsEarly: 3600), try shop(rig))
@@ -93,6 +106,7 @@ import Testing
         }
         try shop.run("LOGOUTALL", "ann", "EXCEPT", ids[0])
         shop.beforeCall = nil
+        #expect(try unnamed.run("GET", ids[1]).word == "nil", "step \(step)")
         #expect(try ids.map { try shop.run("GET", $0).word } == ["answer", "nil"], "step \(step)")
         guard isReached else { return #expect(step > 16) }
         _ = try unnamed.client.command([bytes("DEL")] + unnamed.allKeys())

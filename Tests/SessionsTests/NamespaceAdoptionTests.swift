@@ -2,6 +2,7 @@
 import Glibc
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @testable import Sessions
@@ -97,6 +98,39 @@ import Testing
       try (isNamed ? shop : unnamed).run(Self.words(line, id: id))
       #expect(try shop.run(migration).word != "answer")
       #expect(try shop.run("GET", id).word == "nil")
+    }
+  }
+
+  /// Reading without the name afterward is what the other apps do, and the shop after a rollback.
+  @Test(arguments: TestRun.seeds(1...8))
+  func anAppAdoptsAndRevokesExactlyItsOwnSessions(seed: UInt64) async throws {
+    try await withSessions(replaying: true) { rig, unnamed in
+      var random = SeededGenerator(seed: seed)
+      let shop = try Self.shop(rig)
+      shop.selector = "shop@\(shop.unixSeconds),flask:new,flask:old"
+      let metas = [#"{"app":"flask:new"}"#, #"{"app":"flask:old"}"#, "{}", #"{"app":"flask:ne"}"#]
+      // The first seed's index has several pages.
+      let ids = try (0..<(seed == 1 ? 240 : 12)).map {
+        text(try unnamed.create("cart", "USER", "ann", "META", metas[$0 % 4]))
+      }
+      let handles = try ids.map { try #require(try unnamed.run("GET", $0, "FULL")["handle"].text) }
+      let foreign = ids.indices.filter { $0 % 4 == 3 }
+      for index in 0..<12 where Bool.random(using: &random) {
+        #expect(try shop.run("GET", ids[index]).word == (index % 4 == 3 ? "nil" : "answer"))
+      }
+      switch seed % 4 {
+      case 0: try shop.run("LOGOUTALL", "ann", "EXCEPT", ids[0])
+      case 1:
+        let count = Int64(ids.count - foreign.count)
+        #expect(try shop.run("LOGOUTALL", "ann")["count"] == .integer(count))
+      case 2: for id in ids { try shop.run("DESTROY", id) }
+      default: for handle in handles { try shop.run("KILL", "ann", handle) }
+      }
+      func live(in app: Runner) throws -> [Int] {
+        try ids.indices.filter { try app.run("GET", ids[$0]).word == "answer" }
+      }
+      #expect(try live(in: unnamed) == foreign)
+      #expect(try live(in: shop) == (seed.isMultiple(of: 4) ? [0] : []))
     }
   }
 

@@ -56,8 +56,18 @@ import Testing
     }
   }
 
-  @Test(arguments: ["", "-", "a b", "a{b}", "a:b", "ü", "a@", "a@-1", "a@1767225600000", "@1"])
+  @Test(arguments: [
+    "", "-", "a b", "a{b}", "a:b", "ü", "a@", "a@-1", "a@1767225600000", "@1", "a,b", "a@,b",
+    "a@1,", "a@1,b c",
+  ])
   func rejectsInvalidSelectors(_ text: String) { #expect(NamespaceSelector(text.utf8) == nil) }
+
+  @Test func aPostponedCommandKeepsItsLabels() {
+    let user = bytes("__holdfast__:shop@1,flask 1:a: b")
+    let words = SessionRequest.rebuild(.logoutAll, qualifiedUser: user, [])
+    #expect(
+      words.map { text($0) } == ["SESSION.IN", "shop@1,flask:1", "SESSION.LOGOUTALL", "a: b"])
+  }
 
   @Test(arguments: ["__holdfast__::admin", "__holdfast__:shop:admin"])
   func anEarlierReleasesUserDoesNotBecomeAnother(_ user: String) {

@@ -29,7 +29,9 @@ public struct WebSessionManager: Sendable {
     let configuration = (store as? HoldfastClient)?.configuration
     try configuration?.validateNamespace()
     let database = configuration?.ignoredDatabase
-    label = "swift:\(settings.cookie.name)" + (database.map { ":\($0)" } ?? "")
+    let label = "swift:\(settings.cookie.name)" + (database.map { ":\($0)" } ?? "")
+    if let client = store as? HoldfastClient { client.labels.withLock { _ = $0.insert(label) } }
+    self.label = label
     warning = PendingWarning(
       database.map {
         "Holdfast ignores the database number \($0) in its URL. To keep this app's sessions apart "

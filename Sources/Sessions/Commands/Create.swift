@@ -47,7 +47,7 @@ extension SessionContext {
     return SessionCreate(
       self, target, source, options, nonce: needsNonce ? nonce(&random) : [], isGiven: id != nil,
       isLogin: isLogin, checksLogouts: checksLogouts,
-      checksUnnamedMarkers: reader.request.adoptionCutoffMilliseconds != nil)
+      checksUnnamedMarkers: reader.request.adoption != nil)
   }
 }
 

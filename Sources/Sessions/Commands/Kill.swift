@@ -25,7 +25,7 @@ struct SessionKill: Procedure {
   /// Searched next, because the handle may be from the other side of the app's switch to a name.
   private var counterpart: SessionRequest.Counterpart?
   /// Set while a named app searches the unnamed sessions that it can adopt.
-  private var adoption: (namespace: Namespace, cutoffMilliseconds: Int64)?
+  private var adoption: AdoptionRule?
   private let nonce: [UInt8]
   private let handle: [UInt8]
   private var pages = 0
@@ -51,9 +51,7 @@ struct SessionKill: Procedure {
 
   private func belongsToAnotherApp(_ status: EntryStatus) -> Bool {
     guard let adoption, status.isLive else { return false }
-    let entry = status.entry
-    let created = entry.stored == nil ? entry.attachedMilliseconds : status.createdMilliseconds
-    return created >= adoption.cutoffMilliseconds
+    return !adoption.covers(status)
   }
 
   mutating func begin() -> SessionStep {
@@ -86,7 +84,7 @@ struct SessionKill: Procedure {
     let isCopy = entry.attached != nil && index != attached
     return send(isCopy ? [.command("ZSCORE", [attached, entry.member])] : []) { work, scores in
       let original = scores.first?.bulk.map { IndexEntry(member: entry.member, score: $0) }
-      return work.examine([original ?? entry], of: work.user) {
+      return work.examine([original ?? entry], of: work.user, withDetails: work.adoption != nil) {
         $0.kill($1, original == nil ? index : attached)
       }
     }
@@ -122,7 +120,7 @@ struct SessionKill: Procedure {
     guard hops < SessionTarget.hopsMax else { return .reply(.error(SessionTarget.tooManyHops)) }
     hops += 1
     isFound = false
-    return examine([entry], of: user) {
+    return examine([entry], of: user, withDetails: adoption != nil) {
       $0.kill($1, $0.keys.index(ofUser: $0.user))
     }
   }
@@ -134,7 +132,7 @@ struct SessionKill: Procedure {
   private mutating func finish() -> SessionStep {
     guard !isFound else { return confirmRevocation { $0.answer(isConfirmed: $1) } }
     if let other = counterpart.take() {
-      adoption = other.cutoffMilliseconds.map { (Namespace(ofUser: user), $0) }
+      adoption = other.adoption
       user = other.stored
       return begin()
     }

@@ -37,7 +37,7 @@ struct UserLogout: Procedure {
 
   var flow: Flow<Self>
   let user: [UInt8]
-  /// During adoption, the same user without a name, whose earlier attached keys are deleted too.
+  /// During adoption, the same user without a name, whose earlier sessions and keys end too.
   private let formerUser: SessionRequest.Counterpart?
   private let nonce: [UInt8]
   private var except: SessionTarget?
@@ -141,13 +141,19 @@ struct UserLogout: Procedure {
       return work.end(page.filter { $0.member != work.spared }, revocation) { work, _ in
         work.countLeft { work in
           work.detach(work.user, sparing: work.spared) { work in
-            guard let former = work.formerUser else { return work.detachFromIndex(after: page) }
-            return work.detach(
-              former.stored, sparing: work.spared, before: former.cutoffMilliseconds
-            ) { $0.detachFromIndex(after: page) }
+            work.logOutFormerUser { $0.detachFromIndex(after: page) }
           }
         }
       }
+    }
+  }
+
+  private mutating func logOutFormerUser(then next: @escaping Next) -> SessionStep {
+    guard let former = formerUser?.stored, let rule = formerUser?.adoption else {
+      return next(&self)
+    }
+    return revokeUnadopted(of: former, rule, sparing: except?.stored, nonce: nonce) { work in
+      work.detach(former, sparing: work.spared, before: rule.cutoffMilliseconds, then: next)
     }
   }
 
@@ -212,7 +218,16 @@ struct UserLogout: Procedure {
   var logouts: [PendingRevocation] {
     guard var logout = revocation else { return [] }
     logout.members = flow.revoked.all
-    return [logout]
+    guard let formerUser else { return [logout] }
+    // A retry revokes only the sessions of its own user.
+    func isUnnamed(_ member: [UInt8]) -> Bool {
+      IndexMember.isSession(member) && !Namespace(ofSession: member).isNamed
+    }
+    var unadopted = PendingRevocation(
+      members: logout.members.filter(isUnnamed), hasPlainIDs: logout.hasPlainIDs)
+    unadopted.user = formerUser.stored
+    logout.members.removeAll(where: isUnnamed)
+    return unadopted.isRetryable ? [logout, unadopted] : [logout]
   }
 
   private mutating func markPending() {

@@ -6,20 +6,19 @@ extension SessionContext {
   func adopting(
     _ work: any SessionWork, _ reader: ArgumentReader, _ random: inout some RandomNumberGenerator
   ) throws(CommandError) -> (any SessionWork)? {
-    if let cutoff = reader.request.adoptionCutoffMilliseconds {
-      return AdoptingWork(work, self, cutoffMilliseconds: cutoff, nonce: nonce(&random))
+    if let rule = reader.request.adoption {
+      return AdoptingWork(work, self, rule, nonce: nonce(&random))
     }
-    guard let next = reader.request.afterSwitch, let cutoff = next.adoptionCutoffMilliseconds else {
-      return nil
-    }
+    guard let next = reader.request.afterSwitch, var rule = next.adoption else { return nil }
     var early = PreSwitchWork(work, reader.command, self, joining: next.namespace)
     guard reader.request.isSwitchImminent else { return early }
     var later = try ArgumentReader(reader.command, next, clientDatabase: reader.clientDatabase)
     later.packed = reader.packed
     let named = try self.work(for: reader.command, &later, &random)
+    let cutoff = rule.cutoffMilliseconds
     // Before the switch, only a logout starts an adoption, for the session that it spares.
-    let adopting = AdoptingWork(
-      named, self, cutoffMilliseconds: named.target == nil ? cutoff : 0, nonce: nonce(&random))
+    if named.target != nil { rule.cutoffMilliseconds = 0 }
+    let adopting = AdoptingWork(named, self, rule, nonce: nonce(&random))
     early.overlap = (adopting ?? named, cutoff)
     return early
   }
@@ -43,12 +42,11 @@ struct AdoptingWork: WorkSequence {
 
   /// Returns nil if the command names no session.
   init?(
-    _ command: any SessionWork, _ context: SessionContext, cutoffMilliseconds: Int64, nonce: [UInt8]
+    _ command: any SessionWork, _ context: SessionContext, _ rule: AdoptionRule, nonce: [UInt8]
   ) {
     guard let session = command.target ?? command.sparedSession else { return nil }
     self.command = command
-    adoption = SessionAdoption(
-      session, context, cutoffMilliseconds: cutoffMilliseconds, nonce: nonce)
+    adoption = SessionAdoption(session, context, rule, nonce: nonce)
     current = command
     // A logout blocks later adoptions, so the session that it spares is adopted first.
     if command.target == nil { (current, stage) = (adoption, .adoption) }

@@ -37,7 +37,7 @@ struct AppLabels: Procedure {
   }
 
   /// Other clients may store anything, so only short, printable strings count.
-  private static func label(in meta: [UInt8]) -> String? {
+  static func label(in meta: [UInt8]) -> String? {
     let members = (try? JSONMembers.split(meta)) ?? []
     guard let value = members.last(where: { $0.name.elementsEqual("app".utf8) })?.value,
       value.first == UInt8(ascii: "\""), value.count <= labelBytesMax,

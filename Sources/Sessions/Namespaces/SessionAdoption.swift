@@ -50,17 +50,17 @@ struct SessionAdoption: Procedure {
   var flow: Flow<Self>
   private let old: SessionTarget
   private let new: SessionTarget
-  private let cutoffMilliseconds: Int64
+  private let rule: AdoptionRule
   private let nonce: [UInt8]
   /// This host has a pending revocation of the original.
   private var isRevoked = false
   private var claimedMilliseconds: Int64 = 0
 
-  init(_ new: SessionTarget, _ context: SessionContext, cutoffMilliseconds: Int64, nonce: [UInt8]) {
+  init(_ new: SessionTarget, _ context: SessionContext, _ rule: AdoptionRule, nonce: [UInt8]) {
     flow = Flow(context)
     old = SessionTarget(new.id, context.configuration.idStorage, in: .unnamed)
     self.new = new
-    self.cutoffMilliseconds = cutoffMilliseconds
+    self.rule = rule
     self.nonce = nonce
   }
 
@@ -73,11 +73,12 @@ struct SessionAdoption: Procedure {
 
   /// Starts with a read, so that an expired cookie does not wait while writes are paused.
   mutating func begin() -> SessionStep {
-    let fields = [bytes("created"), bytes("gone"), bytes("adopter")]
+    let fields = [bytes("created"), bytes("gone"), bytes("adopter"), bytes("meta")]
     return send([.command("HMGET", movable: [keys.session(old.stored)], fields)]) { work, replies in
-      guard let found = replies[0].elements, found.count == 3 else { return .unexpected }
+      guard let found = replies[0].elements, found.count == 4 else { return .unexpected }
       let isClaimed = found[2].bulk == work.new.namespace.name
-      guard let created = found[0].clampedInteger, isClaimed || created < work.cutoffMilliseconds,
+      guard let created = found[0].clampedInteger,
+        isClaimed || work.rule.covers(createdMilliseconds: created, meta: found[3].bulk),
         !work.isRevoked
       else {
         return .reply(

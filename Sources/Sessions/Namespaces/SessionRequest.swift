@@ -6,14 +6,15 @@ import RESP
 /// Like its arguments, it must not outlive the request's bytes.
 package struct SessionRequest {
   private static var wrapperName: StaticString { "SESSION.IN" }
-  package static let wrapperUsage = "SESSION.IN namespace[@time] SESSION.COMMAND [argument ...]"
+  package static let wrapperUsage =
+    "SESSION.IN namespace[@time[,label...]] SESSION.COMMAND [argument ...]"
   package static let invalidSelector =
     "ERR SESSION.IN: the namespace must be \(Namespace.nameRule), optionally followed by @ and a "
-    + "Unix time in seconds"
+    + "Unix time in seconds, and then by the app's labels, each after a comma"
   static let wrapperHelp =
     "\(wrapperUsage)\n    Runs a session command in an app's own namespace. With a Unix time in "
     + "seconds, the namespace applies from then on, and for 30 days adopts the unnamed sessions "
-    + "that were created before.\n"
+    + "that were created before. With labels, it leaves out those that have another label.\n"
 
   /// The command without the wrapper.
   package let arguments: RequestArguments
@@ -38,10 +39,7 @@ package struct SessionRequest {
   var isWrapped: Bool { selector != nil }
   package var namespace: Namespace { selector?.current(atUnixSeconds: unixSeconds) ?? .unnamed }
 
-  /// See ``NamespaceSelector/adoptionCutoffMilliseconds(atUnixSeconds:)``.
-  var adoptionCutoffMilliseconds: Int64? {
-    selector?.adoptionCutoffMilliseconds(atUnixSeconds: unixSeconds)
-  }
+  var adoption: AdoptionRule? { selector?.adoption(atUnixSeconds: unixSeconds) }
 
   var isSwitchImminent: Bool { selector?.isSwitchImminent(atUnixSeconds: unixSeconds) ?? false }
 
@@ -56,17 +54,17 @@ package struct SessionRequest {
   /// The same user on the other side of the switch.
   struct Counterpart {
     let stored: [UInt8]
-    /// Its sessions and keys from this time on belong to another app. Nil for a named user.
-    let cutoffMilliseconds: Int64?
+    /// Which of its sessions and keys are the app's own. Nil for a named user.
+    let adoption: AdoptionRule?
   }
 
   /// Returns nil unless the user's sessions can be on both sides of the switch.
   func counterpart(ofUser stored: [UInt8]) -> Counterpart? {
-    let cutoff = adoptionCutoffMilliseconds
-    let other: Namespace? = cutoff != nil ? .unnamed : isSwitchImminent ? selector?.namespace : nil
+    let other: Namespace? =
+      adoption != nil ? .unnamed : isSwitchImminent ? selector?.namespace : nil
     return other.map {
       Counterpart(
-        stored: $0.stored(user: namespace.user(stored: stored)), cutoffMilliseconds: cutoff)
+        stored: $0.stored(user: namespace.user(stored: stored)), adoption: adoption)
     }
   }
 
@@ -90,7 +88,15 @@ package struct SessionRequest {
 
   /// A stored user ID with the whole selector in place of the name, for a command that runs later.
   package func qualified(user: [UInt8]) -> [UInt8] {
-    selector.map { Namespace.join($0.text, user: user) } ?? Namespace.unnamed.stored(user: user)
+    guard let selector else { return Namespace.unnamed.stored(user: user) }
+    // A label's colon would end the name, and no selector contains a space.
+    return Namespace.join(Self.replacing(":", with: " ", in: selector.text), user: user)
+  }
+
+  private static func replacing(_ old: Unicode.Scalar, with new: Unicode.Scalar, in text: [UInt8])
+    -> [UInt8]
+  {
+    text.map { $0 == UInt8(ascii: old) ? UInt8(ascii: new) : $0 }
   }
 
   /// Rebuilds a request whose first argument is a user, from the result of ``qualified(user:)``.
@@ -98,6 +104,8 @@ package struct SessionRequest {
     _ kind: SessionCommand.Kind, qualifiedUser: [UInt8], _ rest: [[UInt8]]
   ) -> [[UInt8]] {
     let (selector, user) = Namespace.split(user: qualifiedUser)
-    return wrap([bytes(SessionCommand.of(kind).name), user] + rest, in: selector)
+    var words = wrap([bytes(SessionCommand.of(kind).name), user] + rest, in: selector)
+    if selector.isNamed { words[1] = replacing(" ", with: ":", in: words[1]) }
+    return words
   }
 }

@@ -53,6 +53,7 @@ struct EntryStatus: Sendable {
   }
   var createdMilliseconds: Int64 { details.first?.clampedInteger ?? 0 }
   var seenMilliseconds: Int64 { details.dropFirst().first?.clampedInteger ?? 0 }
+  var meta: [UInt8]? { details.dropFirst(4).first?.bulk }
 
   init(_ entry: IndexEntry, _ reply: RESPValue) {
     self.entry = entry
