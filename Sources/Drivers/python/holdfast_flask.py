@@ -71,19 +71,20 @@ class Holdfast(SavingInterface):
         user_key = overrides.pop("user_key", None) or config.get("HOLDFAST_USER_KEY", flask_login_support.USER_KEY)
         migrates = overrides.pop("migrate", config.get("HOLDFAST_MIGRATE"))
         options = Options.from_settings(config.get, overrides)
-        client = Client(options)
-        warn_of_ignored_settings(app, bool(migrates))
 
-        def label() -> str:
-            secret, cookie_name = config["SECRET_KEY"], config["SESSION_COOKIE_NAME"]
-            return namespaces.label("flask", secret, cookie_name, client.address.database)
+        def labels() -> list[str]:
+            return [namespaces.label("flask", secret, config["SESSION_COOKIE_NAME"], client.address.database)
+                    for secret in (config["SECRET_KEY"], *(config.get("SECRET_KEY_FALLBACKS") or ()))]
+        client: Client = Client(options, labels)
+        warn_of_ignored_settings(app, bool(migrates))
 
         def idle_seconds(data: Data) -> float:
             lifetime = custom_lifetime(data) or config["PERMANENT_SESSION_LIFETIME"]
             return lifetime.total_seconds() if isinstance(lifetime, timedelta) else float(lifetime)
         data_format = DataFormat(lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds, user_key,
                                  flask_login_support.USER_KEY, options.guest_ids)
-        self._latest = Configuration(options, client, data_format, previous_store(app) if migrates else None, label)
+        self._latest = Configuration(
+            options, client, data_format, previous_store(app) if migrates else None, lambda: labels()[0])
         self._configurations[app] = self._latest
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):

@@ -83,7 +83,7 @@ class Holdfast:
     ) -> None:
         self._options = Options(url, **options)
         self._client = AsyncClient(self._options)
-        self._subscription = Client(self._options).subscription
+        self._subscription = Client(self._options, lambda: sorted(self._client.labels)).subscription
         self._lifetime = _seconds(lifetime)
         if self._lifetime < 1:
             raise ConfigurationError("The Holdfast setting lifetime must be at least one second.")
@@ -211,6 +211,7 @@ class SessionMiddleware:
         self._attributes: dict[str, Any] = {
             "path": path, "domain": domain, "secure": https_only, "httponly": True, "samesite": same_site}
         self._label = namespaces.label("starlette", None, session_cookie, holdfast._client.address.database)
+        holdfast._client.labels.add(self._label)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):

@@ -5,6 +5,7 @@ All instances have the same secret and equal user IDs, so only the namespace kee
 """
 import functools
 import itertools
+import json
 import os
 import time
 
@@ -34,6 +35,9 @@ class NamedApps:
         for case, count in EARLIER_LOGINS.items():
             user = site.new_user()
             self.earlier[case] = (user, *(site.logged_in(user) for _ in range(count)))
+        user = self.earlier["named"][0]
+        self.label = json.loads(site.lab.ask("SESSION.LIST", user)[1][0][5])["app"]
+        self.foreign_id = site.lab.ask("SESSION.CREATE", "{}", "USER", user, "META", '{"app":"other:00000000"}')[0]
         self.since = int(time.time()) + 1
 
     def _app(self, name, **settings):
@@ -150,10 +154,13 @@ def adopting_a_namespace_undoes_no_logout(site):
                f"the users after a logout on the {side} side")
         user, absent = named.earlier[side]
         site.browser(app).do(["logoutEverywhere", user])
-        expect(absent.copy(named.blog).user(), None, f"the user after a logout everywhere on the {side} side")
+        expect([absent.copy(each).user() for each in sides.values()], [None, None],
+               f"the users after a logout everywhere on the {side} side")
+    expect(bool(site.lab.ask("SESSION.GET", named.foreign_id)), True, "whether another app's session is live")
     user, laptop, phone = named.earlier["others"]
     laptop, phone = laptop.copy(named.blog), phone.copy(named.blog)
     laptop.do(["logoutOthers"])
+    expect(phone.copy(site.app()).user(), None, "the other device's user after a rollback")
     expect((laptop.user(), phone.user()), (user, None), "the users after a logout of the other devices")
 
 
@@ -166,7 +173,8 @@ def a_namespace_costs_no_extra_command(site):
 @scenario(daemon=True)
 def every_command_names_its_namespace(site):
     named = named_apps(site)
-    for name, app, selector in (("shop", named.shop, "shop"), ("blog", named.blog, f"blog@{named.since}")):
+    for name, app, selector in (("shop", named.shop, "shop"),
+                                ("blog", named.blog, f"blog@{named.since},{named.label}")):
         user = site.new_user()
         browser = site.logged_in(user, app)
         for step in (["set", "a", "1"], ["expire", 5000], ["rotate"], ["devices"], ["logoutOthers"], ["logout"]):

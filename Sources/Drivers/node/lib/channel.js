@@ -30,6 +30,8 @@ function transportFor(settings) {
 
 /** Sends commands over any transport, with the namespace, the timeout, one retry, typed errors and logging. */
 class Channel {
+  /** @type {Set<string>} The app's labels. Its namespace adopts no session with another one. */
+  labels = new Set();
   #transport;
   #settings;
   #timeoutMilliseconds;
@@ -86,7 +88,7 @@ class Channel {
     const { selector } = this.#settings;
     // Each store has its own in-memory backend, which therefore never holds two namespaces.
     if (!selector || !command[0].startsWith('SESSION.') || this.#transport instanceof MemoryBackend) return command;
-    return ['SESSION.IN', selector, ...command];
+    return ['SESSION.IN', selector.includes('@') ? [selector, ...this.labels].join() : selector, ...command];
   }
 
   /** @param {string[]} command */

@@ -81,7 +81,14 @@ class Migration {
       throw new HoldfastError(`ERR fallback.read() failed: ${describe(error, id)}`);
     }
     if (!found || found.data === null || (found.data === undefined && Object.hasOwn(found, 'data'))) return;
-    const text = JSON.stringify(found.data);
+    let text;
+    try {
+      text = JSON.stringify(found.data);
+    } catch {
+      // The error would recur in each of the visitor's requests, and its message can quote the data.
+      this.#client.channel.log('cannot convert a session of the fallback store to JSON; leaving it unchanged');
+      return;
+    }
     const session = parseObject(text);
     if (!session) throw new HoldfastError('ERR fallback.read() must return { data, user } with an object as data');
     const user = userID(idOf(found.user) ?? found.user) ?? userIn(session, this.#settings);

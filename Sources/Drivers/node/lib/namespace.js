@@ -32,13 +32,14 @@ function selectorFrom({ sessionNamespace: name, namespaceSince }) {
 }
 
 /**
- * Lets doctor tell the apps in one namespace apart.
+ * Returns the app's label, followed by those of its previous secrets.
  * @param {{ secret?: unknown, name?: string }} options Those of express-session, as far as the store knows them.
  * @param {string} [database]
  */
-function appLabel({ secret, name = 'connect.sid' }, database = '0') {
-  const key = [secret].flat()[0] || `${name}:${database}`;
-  return `express:${crypto.createHmac('sha256', key).update('holdfast app label').digest('hex').slice(0, 8)}`;
+function appLabels({ secret, name = 'connect.sid' }, database = '0') {
+  const [current, ...previous] = [secret].flat();
+  return [current || `${name}:${database}`, ...previous.filter(Boolean)].map(
+    (key) => `express:${crypto.createHmac('sha256', key).update('holdfast app label').digest('hex').slice(0, 8)}`);
 }
 
-module.exports = { appLabel, isNamespace, selectorFrom, unixSeconds };
+module.exports = { appLabels, isNamespace, selectorFrom, unixSeconds };

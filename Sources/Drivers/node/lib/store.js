@@ -6,7 +6,7 @@ const { Client } = require('./client');
 const { HoldfastError } = require('./errors');
 const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
-const { appLabel } = require('./namespace');
+const { appLabels } = require('./namespace');
 const { Requests } = require('./requests');
 const { settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
@@ -71,8 +71,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @param {any} options */
   middleware(options) {
     const all = { resave: false, saveUninitialized: false, ...options, store: this };
+    this.#labelSessions(all);
     const middleware = expressSession(all);
-    this.#lifecycle.label = appLabel(all, databaseOf(this.#settings));
     if ((options?.store ?? this) !== this) {
       warnOnce(this.#settings.logger, 'ignoring the option store of middleware(); to read that store, set fallback');
     }
@@ -204,7 +204,14 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   set generate(generate) {
     this.#generate = generate;
     // Plain session() does not tell a store its secret.
-    this.#lifecycle.label ??= appLabel({}, databaseOf(this.#settings));
+    if (!this.#lifecycle.label) this.#labelSessions({});
+  }
+
+  /** @param {{ secret?: unknown, name?: string }} options */
+  #labelSessions(options) {
+    const labels = appLabels(options, databaseOf(this.#settings));
+    [this.#lifecycle.label] = labels;
+    for (const label of labels) this.#client.channel.labels.add(label);
   }
 
   get generate() {

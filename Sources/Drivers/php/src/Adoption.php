@@ -66,25 +66,74 @@ final class Adoption
      * Creates the session, unless one of its users has been logged out everywhere.
      *
      * @param Closure(string, array<string, list<string|int>>): bool $create
-     * @return bool False if the data is empty or unreadable, and must be left in its store.
+     * @return bool False if the data is empty, unreadable or too large, and must be left in its store.
      */
     private function store(
         #[\SensitiveParameter] string $id,
         #[\SensitiveParameter] string $data,
         #[\SensitiveParameter] Closure $create
     ): bool {
-        $values = $this->format->decode($data);
-        if (!$values) {
+        [$user, $users] = $this->usersIn($data) ?? [null, null];
+        if ($users === null) {
             return false;
         }
-        [$user, $linked] = [$this->format->userOf($values), new LinkedLogins($this->backend)];
-        $logins = $this->format instanceof LinkingFormat ? $this->format->loginsOf($values) : [];
-        $users = array_unique([...(array) $user, ...array_values($logins)]);
+        $linked = new LinkedLogins($this->backend);
+        try {
+            $this->createUnlessRevoked($id, $data, $create, $user, $users, $linked);
+            return true;
+        } catch (HoldfastException $error) {
+            if ($error->errorCode() !== 'TOOBIG') {
+                throw $error;
+            }
+            $this->logRefusal($error->getMessage());
+            $linked->keepOnly([]);
+            return false;
+        }
+    }
+
+    /** @return ?array{?string, array<string>} The owner and all users, or null if the data is empty or unreadable. */
+    private function usersIn(#[\SensitiveParameter] string $data): ?array
+    {
+        try {
+            $values = $this->format->decode($data) ?? throw new \UnexpectedValueException();
+            $user = $this->format->userOf($values);
+            $logins = $this->format instanceof LinkingFormat ? $this->format->loginsOf($values) : [];
+            $users = array_unique([...(array) $user, ...array_values($logins)]);
+            if (array_diff($users, [$user]) !== []) {
+                // Linking instantiates the session's objects, which may no longer fit their classes.
+                $this->format->withLinks($data, []);
+            }
+            return $values === [] ? null : [$user, $users];
+        } catch (\Throwable $error) {
+            // The message could quote the data.
+            $this->logRefusal('decoding failed with ' . $error::class);
+            return null;
+        }
+    }
+
+    /** An exception would recur in each of the visitor's requests. */
+    private function logRefusal(string $cause): void
+    {
+        $this->settings->log("cannot adopt a session of the previous store, and left it unchanged: $cause");
+    }
+
+    /**
+     * @param Closure(string, array<string, list<string|int>>): bool $create
+     * @param array<string> $users
+     */
+    private function createUnlessRevoked(
+        #[\SensitiveParameter] string $id,
+        #[\SensitiveParameter] string $data,
+        #[\SensitiveParameter] Closure $create,
+        ?string $user,
+        array $users,
+        LinkedLogins $linked,
+    ): void {
         $logouts = new AppLogouts($this->backend, $this->settings);
         if (($revoked = $logouts->findRevoked($users)) !== null) {
             // The daemon refuses this as after any other logout, which deletes a previous Redis key.
             $create($data, ($this->options)($revoked));
-            return true;
+            return;
         }
         $isAdmitted = $this->link($linked, array_diff($users, [$user]));
         if ($isAdmitted && $linked->ids !== []) {
@@ -97,7 +146,6 @@ final class Adoption
             $this->backend->destroy($id);
             $linked->keepOnly([]);
         }
-        return true;
     }
 
     /**

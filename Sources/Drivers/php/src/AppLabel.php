@@ -31,6 +31,12 @@ final class AppLabel
         return $this->labels[0];
     }
 
+    /** @return non-empty-list<string> */
+    public function all(): array
+    {
+        return $this->labels;
+    }
+
     /** @return list<string> All of the app's labels, if its framework has automatic revocations. */
     public function ofAutomaticRevocations(): array
     {

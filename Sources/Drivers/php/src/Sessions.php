@@ -90,6 +90,11 @@ abstract class Sessions
     public function revokeAutomatically(string $user, bool $userExists = true): void
     {
         $this->beginLogout($user, $userExists);
+        // Users are often deleted in bulk, so one without sessions costs no write and no wait for replicas.
+        if (!$userExists && !$this->settings->adopts() && $this->listUnlessOverloaded($user) === []) {
+            $this->revocationState = 'confirmed';
+            return;
+        }
         $states = [];
         if (($own = $this->ownHandles($user)) !== null) {
             (new AppLogouts($this->backend, $this->settings))->record($user, $states['marker']);
@@ -104,6 +109,10 @@ abstract class Sessions
             $this->backend->kill($user, $handle, $states[$handle]);
         }
         $this->revocationState = in_array('pending', $states, true) ? 'pending' : 'confirmed';
+        $this->settings->log(
+            "user $user stays logged in to another app without a namespace. If the apps share their users, give them "
+            . 'the same "namespace", so that a change to an account applies to all of them.'
+        );
     }
 
     /**
@@ -178,15 +187,21 @@ abstract class Sessions
         $this->settings->log("a remember-me cookie can log a revoked device in again. Invalidate its token in $hook.");
     }
 
-    /** @return ?list<string> Null unless the user is known to have a session of another app. */
-    private function ownHandles(string $user): ?array
+    /** @return ?list<array<string, mixed>> */
+    private function listUnlessOverloaded(string $user): ?array
     {
         try {
-            $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
+            return $this->backend->sessionsOf($user);
         } catch (UnavailableException $error) {
             // Logouts are exempt from this limit, and losing one is worse than logging out too many.
             return $error->errorCode() === 'OVERLOADED' ? null : throw $error;
         }
+    }
+
+    /** @return ?list<string> Null unless the user is known to have a session of another app. */
+    private function ownHandles(string $user): ?array
+    {
+        $rows = $this->settings->isUnnamed() ? $this->listUnlessOverloaded($user) ?? [] : [];
         $own = array_filter($rows, fn (array $row): bool => !$this->settings->label?->isForeign($row['meta']));
         return $own === $rows ? null : array_column($own, 'handle');
     }

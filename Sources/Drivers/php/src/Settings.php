@@ -74,7 +74,15 @@ final class Settings
     /** @internal The first argument of `SESSION.IN`, or null for the unnamed namespace. */
     public function selector(): ?string
     {
-        return $this->namespaceSince === null ? $this->namespace : "$this->namespace@$this->namespaceSince";
+        return $this->namespaceSince === null
+            ? $this->namespace
+            : implode(',', ["$this->namespace@$this->namespaceSince", ...$this->label?->all() ?? []]);
+    }
+
+    /** @internal Whether users can have sessions that await adoption, which are not listed. */
+    public function adopts(): bool
+    {
+        return $this->migrate || $this->fallback !== null || $this->namespaceSince !== null;
     }
 
     /** @internal Whether the daemon currently uses the unnamed namespace, which other apps may share. */

@@ -28,7 +28,8 @@ _CONNECTIONS_MAX = 10_000
 class Client:
     """Runs operations. It connects on first use and is thread-safe; redis-py's pool reconnects after a fork."""
 
-    def __init__(self, options: Options) -> None:
+    def __init__(self, options: Options, labels: namespaces.Labels = tuple) -> None:
+        self._labels = labels
         self.address = Address.parse(options)
         self.redis = self._connect(0)
         self._databases: dict[int, Any] = {}
@@ -81,7 +82,7 @@ class Client:
 
     def _execute(self, arguments: tuple[Any, ...], backend: Any) -> Any:
         self.subscription.resume_after_fork()
-        arguments = namespaces.select(self.address.selector, arguments)
+        arguments = namespaces.select(self.address.selector, arguments, self._labels)
         try:
             return self._send(arguments, self.redis if backend is None else backend)
         except redis.ResponseError as error:

@@ -50,6 +50,22 @@ class DataFormat:
             "cookie use the same serializer.", cause)
         return None
 
+    def convert(self, read: Callable[[], Any]) -> tuple[Data, bytes] | None:
+        """Returns the session that `read` takes from another store, and its encoding. Returns None if it has none."""
+        try:
+            data = read()
+            if not isinstance(data, dict):
+                raise TypeError
+            encoded = self.dumps(data)
+            # The old record is about to be deleted.
+            self.loads(encoded)
+            return data, encoded
+        except Exception as error:
+            logger.error(
+                "Cannot decode or convert a session of the previous store (%s); leaving it unchanged. Check the "
+                "migration settings, and that the session serializer supports all stored values.", type(error).__name__)
+            return None
+
     def user(self, data: Data, owner: str | None = None) -> str | None:
         """Returns the id of the user whom the data identifies.
 

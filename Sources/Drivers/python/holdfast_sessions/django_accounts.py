@@ -5,19 +5,18 @@ Django itself rejects them only at their next request, which leaves sockets open
 """
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable
 from typing import Any
 
 from django.apps import apps
 from django.conf import settings
-from django.contrib import auth
 from django.contrib.auth.hashers import is_password_usable
 from django.db import DatabaseError, transaction
 from django.db.models import signals
 
-from . import django_caller, django_checks, django_settings, users
-from .django_connection import run
-from .django_store import SessionStore
+from . import django_caller, django_checks, django_revocations
+from .django_revocations import Change
 from .errors import logger
 
 
@@ -69,16 +68,16 @@ def _after_save(instance: Any, created: bool, using: str, update_fields: Any = N
     # The remember-me hook may save the user again.
     if (is_replaced or is_disabled) and getattr(instance, "_holdfast_password", None) != instance.password:
         instance._holdfast_password = instance.password
-        _on_commit(lambda: _revoke(key, instance, _own_session(key, sessions)), using, key, "a password change")
+        change = Change("a password change", key, instance, sessions)
+        _on_commit(lambda: django_revocations.after_password_change(change, is_disabled), using)
     if is_deactivated:
-        _on_commit(lambda: _revoke_if_refused(key, instance, sessions), using, key, "a deactivation")
+        _close_on_commit(Change("a deactivation", key, instance, sessions), using)
 
 
 def _after_delete(instance: Any, using: str, **_: Any) -> None:
     if _revokes_closed_accounts():
-        # Django resets the primary key before the commit. The remember-me hook could save the user again.
-        key, sessions = instance.pk, django_caller.sessions()
-        _on_commit(lambda: _revoke_if_refused(key, None, sessions), using, key, "a deletion")
+        # Django resets the primary key before the commit.
+        _close_on_commit(Change("a deletion", instance.pk, None, django_caller.sessions()), using)
 
 
 def _revokes_closed_accounts() -> bool:
@@ -94,44 +93,23 @@ def _session_hash(user: Any) -> object:
     return user.get_session_auth_hash() if hasattr(user, "get_session_auth_hash") else None
 
 
-def _on_commit(revoke: Callable[[], None], using: str, key: object, cause: str) -> None:
-    def attempt() -> None:
-        try:
-            revoke()
-        except Exception as error:
-            # The account has changed either way.
-            logger.error("Cannot revoke the sessions of user %s after %s: %r", key, cause, error)
+def _close_on_commit(change: Change, using: str) -> None:
+    """The first callback handles all of the transaction's closed accounts, so that a bulk deletion stays one."""
+    # Only its callback refers to a change, so a rollback discards both.
+    closed = vars(transaction.get_connection(using)).setdefault("_holdfast_closed", weakref.WeakKeyDictionary())
+    closed[change] = None
+
+    def revoke() -> None:
+        if change in closed:
+            changes = list(closed)
+            closed.clear()
+            django_revocations.after_closing(changes)
+    _on_commit(revoke, using)
+
+
+def _on_commit(revoke: Callable[[], None], using: str) -> None:
     try:
-        transaction.on_commit(attempt, using)
+        transaction.on_commit(revoke, using)
     except transaction.TransactionManagementError:
         # Django does not report a commit if autocommit is off.
-        attempt()
-
-
-def _revoke_if_refused(key: Any, user: object, sessions: list[object]) -> None:
-    # Some backends admit inactive users, and a deleted row may have been a copy in another database.
-    if any(backend.get_user(key) is not None for backend in auth.get_backends() if hasattr(backend, "get_user")):
-        return
-    own = _own_session(key, sessions)
-    _revoke(key, user, None)
-    if own is not None:
-        own._continue_as_guest()
-
-
-def _revoke(key: object, user: object, kept: SessionStore | None) -> None:
-    options, kept_id = django_settings.options(), None if kept is None else kept._state.id
-    if user is not None:
-        users.invalidate_remember_tokens(options, user)
-    if options.is_unnamed:
-        run(users.revoke_own(key, kept_id, django_settings.labels()))
-    else:
-        run(users.revoke_all(key, kept_id))
-
-
-def _own_session(key: object, sessions: list[object]) -> SessionStore | None:
-    for session in sessions:
-        if isinstance(session, SessionStore):
-            session._settle()
-            if session._state.user == str(key):
-                return session
-    return None
+        revoke()

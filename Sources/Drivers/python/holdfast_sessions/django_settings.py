@@ -48,7 +48,7 @@ def _client(
     url: str, password: str | None, timeout: float, protocol: int, namespace: str | None, since: date | str | None
 ) -> Client:
     _warn_of_ignored_settings()
-    return Client(Options(url, password, timeout, protocol, namespace=namespace, namespace_since=since))
+    return Client(Options(url, password, timeout, protocol, namespace=namespace, namespace_since=since), labels)
 
 
 def _warn_of_ignored_settings() -> None:

@@ -59,12 +59,14 @@ def adopt(
     session_id = found.id or cookie
     if not SESSION_ID.fullmatch(session_id):
         raise ValueError("The fallback hook must return an id of 16 to 256 printable ASCII characters.")
+    if (converted := data_format.convert(lambda: found.data)) is None:
+        return session_id
     user = data_format.user(found.data) if found.user is None else user_id(found.user)
     try:
         if found.login is not None and not (yield from _claim(found.login, session_id)):
             return session_id
         yield from app_logouts.guard(labels, user, session_id, lambda owner: send(
-            "SESSION.CREATE", data_format.dumps(found.data), "ID", session_id, *owner,
+            "SESSION.CREATE", converted[1], "ID", session_id, *owner,
             "IFNOTREVOKED", *options(found.data), ignore=("IDTAKEN", "NOSESSION")))
     except redis.ResponseError as error:
         if is_unknown_option(error):

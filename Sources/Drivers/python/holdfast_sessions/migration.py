@@ -31,16 +31,9 @@ class PreviousStore:
         value = yield from send("GET", key, database=self.database, ignore=("WRONGTYPE",))
         if value is None:
             return True
-        try:
-            data = self.decode(value)
-            if not isinstance(data, dict):
-                raise TypeError
-            encoded = data_format.dumps(data)
-        except Exception as error:
-            logger.error(
-                "Cannot decode or convert a session of the previous store (%s); leaving its key unchanged. Check the "
-                "migration settings, and that the session serializer supports all stored values.", type(error).__name__)
+        if (converted := data_format.convert(lambda: self.decode(value))) is None:
             return False
+        data, encoded = converted
         user = data_format.user(data)
         try:
             yield from app_logouts.guard(labels, user, session_id, lambda owner: send(

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import hmac
 import re
+from collections.abc import Callable, Iterable
 from datetime import date, datetime, time, timezone
 from typing import Any
 
 from .operation import text
+
+# Returns the labels of an app's sessions.
+Labels = Callable[[], Iterable[str]]
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 OLD_DAEMON = "the namespace setting needs SESSION.IN, which this server lacks; upgrade holdfastd"
@@ -28,7 +32,7 @@ def unix_seconds(value: object) -> int | None:
     return seconds if seconds >= 0 else None
 
 
-def select(selector: str | None, arguments: tuple[Any, ...]) -> tuple[Any, ...]:
+def select(selector: str | None, arguments: tuple[Any, ...], labels: Labels = tuple) -> tuple[Any, ...]:
     """Directs a session command to the namespace. Any other command is returned unchanged."""
     if not selector:
         return arguments
@@ -36,6 +40,8 @@ def select(selector: str | None, arguments: tuple[Any, ...]) -> tuple[Any, ...]:
     name, *words = text(arguments[0]).split()
     if not name.upper().startswith("SESSION.") or name.upper() == "SESSION.IN":
         return arguments
+    if "@" in selector:
+        selector = ",".join([selector, *labels()])
     return ("SESSION.IN", selector, name, *words, *arguments[1:])
 
 

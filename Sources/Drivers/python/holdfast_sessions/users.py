@@ -79,6 +79,12 @@ def devices(user: object, current_handle: str | None) -> Operation[list[Device]]
             return found
 
 
+def may_have_sessions(user: object) -> Operation[bool]:
+    """Unlike a revocation, this writes nothing and does not wait for replicas."""
+    page = yield from send("SESSION.LIST", user_id(user), "CURSOR", "0", ignore=("OVERLOADED",))
+    return page is None or bool(fields(page)[1])
+
+
 def revoke(user: object, handle: str) -> Operation[Revocation]:
     # Handles come from forms, so a malformed one is not an error.
     if len(handle) != 24 or handle.strip("0123456789abcdef"):
@@ -102,6 +108,8 @@ def revoke_own(user: object, except_id: str | None, labels: Sequence[str]) -> Op
         own = yield from _own_handles(user, labels)
     if own is None:
         return (yield from revoke_all(user, except_id))
+    logger.warning("User %s stays logged in to another app without a namespace. If the apps share their users, give "
+                   "them the same HOLDFAST_NAMESPACE, so that a change to an account applies to all of them.", user)
     kept = (yield from get_from_any_address(except_id, "NOTOUCH", "FULL")) if except_id else None
     kept_handle = text(fields(kept)[11]) if kept else None
     for handle in own:

@@ -22,7 +22,7 @@ module Holdfast
 
       class << self
         def password_changed(user)
-          revoke(user, invalidates_tokens: true) do |visit, _names|
+          revoke(user, is_closed: false) do |visit, _names|
             # A copy of this session's cookie must not gain the new password's login.
             visit.rotate
           end
@@ -31,7 +31,7 @@ module Holdfast
         # The request keeps its flash and its other logins. `on_revoke` is not called, because it may expect the record
         # to exist, and Devise refuses the remember-me cookies anyway.
         def closed(user)
-          revoke(user, invalidates_tokens: false) { |visit, names| visit.remove_logins(names) } if revokes_closed?
+          revoke(user, is_closed: true) { |visit, names| visit.remove_logins(names) } if revokes_closed?
         end
 
         # Compares with the stored record, because an app's condition can be false for other reasons, as in a job.
@@ -61,15 +61,16 @@ module Holdfast
         end
 
         # Spares the current request's session, and yields its visit if the user is logged in there.
-        def revoke(user, invalidates_tokens:)
+        def revoke(user, is_closed:)
           return unless indexed?(user)
 
           client = Helpers.client_for(nil)
           names = UserNames.of(user, client.settings)
           visit = Visit.of(CurrentRequest.env)
           kept = visit.tap(&:settle_id) if visit&.users&.intersect?(names)
-          client.settings.invalidate_remember_tokens(names.first) if invalidates_tokens
-          names.each { |name| AutomaticRevocation.new(client, kept).revoke(name) }
+          client.settings.invalidate_remember_tokens(names.first) unless is_closed
+          revocation = AutomaticRevocation.new(client, kept)
+          names.each { |name| is_closed ? revocation.revoke_closed(name) : revocation.revoke(name) }
           yield kept, names if kept
         rescue Error
           # The client has logged the error. The change is committed, and Devise rejects the sessions.

@@ -9,6 +9,16 @@ module Holdfast
     #
     # The daemon refuses the link of a user who was logged out everywhere, so the first read ends such a session.
     class Adoption
+      # Returns nil if the block cannot decode or convert a session, because the error would recur in each of the
+      # visitor's requests.
+      def self.converting(settings)
+        yield
+      rescue StandardError, SystemStackError => e
+        # The error's message could quote the session's data.
+        settings.log("cannot decode a session of the previous store (#{e.class}); leaving it unchanged")
+        nil
+      end
+
       def initialize(client, id, data, user = nil)
         @client = client
         @logouts = AppLogouts.new(client)

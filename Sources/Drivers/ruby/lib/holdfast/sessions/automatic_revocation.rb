@@ -20,10 +20,20 @@ module Holdfast
         end
         return @client.log_out_all(user, except: @kept&.id_for(user)) unless handles
 
+        warn_about_other_app(user)
         Revocation.sum([marker, *kill(user, handles)])
       end
 
+      # Accounts are often closed in bulk, so a user without sessions costs no write and no wait for replicas.
+      def revoke_closed(user) = @client.settings.adopts? || list(user) != [] ? revoke(user) : Revocation.sum([])
+
       private
+
+      def warn_about_other_app(user)
+        @client.settings.log("user #{user} stays logged in to another app without a namespace; if the apps share " \
+                             'their users, give them the same session_namespace, so that a change to an account ' \
+                             'applies to all of them', :warn)
+      end
 
       def kill(user, handles) = (handles - [@kept&.handle_for(user)]).map { |handle| @client.kill(user, handle) }
 
@@ -33,11 +43,14 @@ module Holdfast
         own.map { |device| device[:handle] } if foreign.any?
       end
 
-      def shared_sessions(user)
-        @client.settings.namespace&.started? ? [] : @client.list(user)
+      def shared_sessions(user) = @client.settings.namespace&.started? ? [] : list(user).to_a
+
+      # Returns nil if the daemon is overloaded.
+      def list(user)
+        @client.list(user)
       rescue UnavailableError => e
         # Logouts are exempt from this limit, and losing one is worse than logging out too many.
-        e.code == 'OVERLOADED' ? [] : raise
+        raise unless e.code == 'OVERLOADED'
       end
 
       def own?(device) = [nil, @client.settings.label].include?(Payload.parse(device[:meta]&.b)&.fetch('app', nil))

@@ -18,13 +18,10 @@ module Holdfast
       end
 
       def call(cookie, request)
-        # The request's own jar would send the old cookie again if it has a rotated secret.
-        data = ActionDispatch::Cookies::CookieJar.build(request, @key => cookie).signed_or_encrypted[@key]
-        return unless data.is_a?(Hash)
-
         settings = request.get_header(Visit::KEY).settings
-        IndifferentHash.warn_about_keys(data, settings)
-        data = JSON.parse(Payload.generate(data))
+        # The request's own jar would send the old cookie again if it has a rotated secret.
+        jar = ActionDispatch::Cookies::CookieJar.build(request, @key => cookie).signed_or_encrypted
+        data = Adoption.converting(settings) { as_json(jar[@key], settings) } or return
         former_id = data.delete('session_id') or return
         # Hosts with an earlier release must arrive at the same id, and they treat 0 as a user.
         users = settings.users_in(data, guests: []).sort
@@ -35,6 +32,13 @@ module Holdfast
       end
 
       private
+
+      def as_json(data, settings)
+        return unless data.is_a?(Hash)
+
+        IndifferentHash.warn_about_keys(data, settings)
+        JSON.parse(Payload.generate(data))
+      end
 
       # Rails encrypts the cookie again for every response. All of those copies must lead to one session, or an earlier
       # copy would undo a logout. The logins are included, with Devise's password salt, so that a copy from before a

@@ -20,16 +20,20 @@ module Holdfast
         # A concurrent request may have adopted the session and deleted the old record.
         found = @hook.call(cookie, request) or return cookie
         id = found[:id] || cookie
-        return id unless Array(found[:logins]).all? { |login| claim(login, id) }
+        adoption = prepare(id, found.fetch(:data), found[:user])
+        return id unless adoption && Array(found[:logins]).all? { |login| claim(login, id) }
 
-        user = UserNames.of(found[:user], @client.settings).first if found[:user]
-        adoption = Adoption.new(@client, id, found.fetch(:data), user)
         result = adoption.store(**attributes) { |text, owner| create(text, id:, user: owner, **attributes) } or return
         @hook.delete(cookie, request) if @hook.respond_to?(:delete)
         id unless result == :revoked
       end
 
       private
+
+      def prepare(id, data, user)
+        name = UserNames.of(user, @client.settings).first if user
+        Adoption.converting(@client.settings) { Adoption.new(@client, id, data, name) }
+      end
 
       # Returns whether this id is the first to be adopted for the login. The daemon accepts the claim's own id only
       # once in 30 days, and the claim's data lets concurrent requests with the same cookie recognize it.

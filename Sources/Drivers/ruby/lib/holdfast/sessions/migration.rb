@@ -14,7 +14,7 @@ module Holdfast
       def import(id, **attributes)
         key = [@settings.migration[:namespace], Rack::Session::SessionId.new(id).private_id].compact.join(':')
         bytes = @client.get_key(key) or return
-        adoption = decode(id, bytes) or return
+        adoption = Adoption.converting(@settings) { decode(id, bytes) } or return
         adoption.store(**attributes) { |data, user| @client.import(key, id:, data:, user:, **attributes) }
       end
 
@@ -25,10 +25,6 @@ module Holdfast
         raise TypeError unless data.is_a?(Hash)
 
         Adoption.new(@client, id, data)
-      rescue StandardError => e
-        # The error's message could quote the session's data.
-        @settings.log("cannot decode a session of the previous store (#{e.class}); leaving it unchanged")
-        nil
       end
     end
   end

@@ -21,7 +21,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   private_constant :ClearRevokesId
 
   def initialize(app, options = {})
-    @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new(options))
+    @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new({ key: Rack::RACK_SESSION, **options }))
     Holdfast::Sessions::Helpers.client = @client
     super(app, options.except(*Holdfast::Sessions::Settings::OPTIONS.keys))
   end

@@ -100,6 +100,9 @@ module Holdfast
 
       def label = @label ||= AppLabel.of(self)
 
+      # Without Rails' secret or the option `key`, a job cannot know the label that the middleware uses.
+      def known_label = (label if @options[:key] || label.start_with?('rails:'))
+
       def cookie_name = (@options[:key] || 'rack.session').to_s
 
       # The database number in the URL, which selects nothing.
@@ -132,6 +135,9 @@ module Holdfast
         log('the fallback ended 30 days after its since date; correct the date or remove the fallback')
         nil
       end
+
+      # Whether users can have sessions that await adoption, which are not listed.
+      def adopts? = [migration, fallback, namespace&.adopts?].any?
 
       # The options for Redis.new. Giving a URL keeps redis-rb from taking a password or database from REDIS_URL.
       def redis_options

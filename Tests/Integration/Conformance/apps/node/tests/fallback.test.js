@@ -122,6 +122,16 @@ test('a record that is too large is kept', async (t) => {
   assert.deepEqual([await visitor.read(who), removed], [[null, null], []]);
 });
 
+test('a record that JSON cannot hold is logged and kept', async (t) => {
+  const { oldVisitor, records, removed, logs } = await switched(t);
+  for (const valueFor of [() => 1n, (record) => record]) {
+    const visitor = await oldVisitor();
+    records.get(visitor.id).cart = valueFor(records.get(visitor.id));
+    assert.deepEqual([await visitor.read(who), removed], [[null, null], []]);
+  }
+  assert.equal(logs.filter((line) => line.includes('cannot convert')).length, 2);
+});
+
 test('the fallback ends after 30 days, and its settings are checked', async (t) => {
   const visitor = await (await switched(t, { fallback: { since: daysAgo(30), read: assert.fail } })).oldVisitor();
   assert.deepEqual(await visitor.read(who), [null, null]);

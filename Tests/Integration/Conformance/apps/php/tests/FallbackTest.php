@@ -65,6 +65,19 @@ runTests([
         $store = fallback($rows = [$id = newName() => 'a|broken']);
         same([null, $rows], [load($store, $id), $store->rows]);
     },
+    'binary data is adopted' => function (): void {
+        same(['a' => "\xff\0"], load(fallback([$id = newName() => 'a|' . serialize("\xff\0")]), $id));
+    },
+    'a record that is too large, or whose user no longer fits its class, is logged and kept' => function (): void {
+        foreach (['a|' . serialize(str_repeat('x', 600000)), 'user_id|O:6:"UserId":0:{}'] as $data) {
+            $store = fallback($rows = [$id = newName() => $data]);
+            command('SET', "old:$id", $data, 'EX', '600');
+            $log = new ArrayObject();
+            $settings = ['migrate' => true, 'migrate_prefix' => 'old:', 'logger' => [$log, 'append']];
+            same(null, load($store, $id, $settings));
+            same([true, 1, 2], [$store->rows === $rows, command('EXISTS', "old:$id"), count($log)]);
+        }
+    },
     'an error of the store does not reveal the id' => function (): void {
         $store = fallback([], fn (string $id) => throw new RuntimeException("no table (id = $id)"));
         $id = newName();

@@ -101,6 +101,21 @@ runTests([
             same([[], 0], [$store->rows, command('EXISTS', "old:$inRedis")]);
         }
     },
+    'sparing another app warns, and a shared namespace spares none' => function (): void {
+        foreach ([[null, 1], ['shared', 0]] as [$name, $count]) {
+            $config = ['holdfast.namespace' => $name, 'holdfast.logger' => [$log = new ArrayObject(), 'append']];
+            logIn(worker($config + ['app.key' => str_repeat('f', 32)]), $user = newName());
+            ($site = site($user, $config))(logIn($site, $user), fn () => changePassword());
+            same($count, count(preg_grep('/the same "namespace"/', (array) $log)));
+            same($count + 1, count(backend(['namespace' => $name])->sessionsOf($user)));
+        }
+    },
+    'deleting a user without sessions writes only during a migration' => function (): void {
+        foreach ([[], ['holdfast.fallback' => fallback([]), 'holdfast.since' => time()]] as $config) {
+            same(200, site($user = newName(), $config)(null, fn () => Account::destroy($user))->status);
+            same($config === [], backend()->adopt(newName(), '', TIMES + ['USER' => [$user]]));
+        }
+    },
     'an app can keep the sessions of deleted users' => function (): void {
         $id = logIn($site = site($user = newName(), ['holdfast.revoke_closed_accounts' => false]), $user);
         same([200, 1], [$site($id, fn () => Auth::user()->delete())->status, count(labelsOf($user))]);

@@ -2,6 +2,7 @@
 """The revocations that follow a change to a Django user."""
 import contextvars
 import itertools
+import threading
 import unittest
 from datetime import date
 from unittest import mock
@@ -166,7 +167,63 @@ class AccountTests(unittest.TestCase):
                 self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
 
 
+class BulkTests(unittest.TestCase):
+    def test_closing_an_account_without_sessions_writes_nothing(self):
+        relay = support.Relay(self)
+        for change in (disable_password, deactivate, delete):
+            with self.subTest(change.__name__), override_settings(HOLDFAST_URL=relay.path):
+                change(new_user())
+                self.assertEqual(relay.take(), ["LIST"])
+
+    def test_it_still_invalidates_remember_tokens(self):
+        with override_settings(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=(seen := []).append):
+            deactivate(user := new_user())
+        self.assertEqual(seen, [user])
+
+    def test_it_still_bars_migration(self):
+        key = str((user := new_user()).pk)
+        with override_settings(HOLDFAST_FALLBACK=lambda _: None, HOLDFAST_FALLBACK_SINCE=date.today()):
+            delete(user)
+        self.assertEqual(adopted_user(key), "None")
+
+    def test_the_revocations_of_one_transaction_do_not_wait_for_each_other(self):
+        accounts = [new_user() for _ in range(8)]
+        browsers = [logged_in(user) for user in accounts]
+        together, call = threading.Barrier(7, timeout=support.WAIT_SECONDS), Client._execute
+
+        def intercept(client, arguments, backend):
+            if "SESSION.LOGOUTALL" in arguments:
+                together.wait()
+            return call(client, arguments, backend)
+        with mock.patch.object(Client, "_execute", intercept), transaction.atomic():
+            deactivate(accounts[0])
+            Customer.objects.filter(pk__in=[user.pk for user in accounts[1:7]]).delete()
+            with transaction.atomic():
+                delete_through_proxy(accounts[7])
+                transaction.set_rollback(True)
+        self.assertEqual([user_of(each) for each in browsers], ["None"] * 7 + [str(accounts[7].pk)])
+
+    def test_one_failure_or_a_lack_of_threads_loses_no_other_revocation(self):
+        keys = [new_user().pk for _ in range(3)]
+        for key in keys:
+            support.create("{}", "USER", key)
+        with (mock.patch.object(threading.Thread, "start", side_effect=RuntimeError),
+              just_before(("SESSION.LOGOUTALL", str(keys[1])), lambda: 1 / 0), self.assertLogs("holdfast_sessions")):
+            Customer.objects.filter(pk__in=keys).delete()
+        self.assertEqual([len(devices(key)) for key in keys], [0, 1, 0])
+
+
 class TwoAppTests(unittest.TestCase):
+    def test_sparing_another_app_warns_and_a_shared_namespace_spares_none(self):
+        with self.assertLogs("holdfast_sessions", "WARNING") as log:
+            change_password(shared_user())
+            with override_settings(HOLDFAST_NAMESPACE="shared"):
+                with override_settings(SECRET_KEY="another"):
+                    logged_in(user := new_user())
+                change_password(user)
+                self.assertEqual(devices(user), [])
+        self.assertEqual(["the same HOLDFAST_NAMESPACE" in line for line in log.output], [True])
+
     def check_other_app_is_spared(self, own, other):
         for url, change in itertools.product(support.BACKENDS, CHANGES):
             with self.subTest(change.__name__, url=url), override_settings(HOLDFAST_URL=url):

@@ -103,6 +103,13 @@ class DjangoTests(unittest.TestCase):
         stock_store().model.objects.filter(pk=expired).update(expire_date=datetime.now(timezone.utc))
         self.assertEqual((user_of(refused), user_of(expired), stock_store().exists(refused)), ("None", "None", False))
 
+    def test_data_that_cannot_be_converted_is_logged_and_left_alone(self):
+        (cycle := []).append(cycle)
+        for value in (b"\xff\x00", {1}, {(1, 2): 3}, YESTERDAY, cycle):
+            record = FallbackSession({"a": value}, delete=self.fail)
+            with falling_back(lambda _, record=record: record), self.assertLogs("holdfast_sessions"):
+                self.assertEqual(Browser(support.unique()).text(lambda request: dict(request.session)), "{}")
+
     def test_an_error_in_the_hook_fails_the_request(self):
         for hook in (lambda _: 1 / 0, lambda _: support.use_missing_cache()):
             with falling_back(hook):

@@ -4,8 +4,9 @@ import asyncio
 import hmac
 import json
 import queue
+import time
 import unittest
-from datetime import date, datetime
+from datetime import date, datetime, timezone
 
 import asgi_browser
 import redis
@@ -98,6 +99,20 @@ class NamespaceTests(unittest.TestCase):
 
 
 class LabelTests(unittest.TestCase):
+    def test_an_app_adopts_only_the_sessions_of_its_own_secrets(self):
+        earlier = [Site(SECRET_KEY=secret) for secret in ("current", "previous", "another")]
+        for site in earlier:
+            site.text(lambda: session.update(a=1))
+        since = int(time.time()) + 1
+        shop = Site(SECRET_KEY="current", SECRET_KEY_FALLBACKS=["previous"], HOLDFAST_NAMESPACE="shop",
+                    HOLDFAST_NAMESPACE_SINCE=datetime.fromtimestamp(since, timezone.utc))
+        support.wait_until(lambda: time.time() > since + 0.1)
+        seen = []
+        for site in earlier:
+            shop.cookies = dict(site.cookies)
+            seen.append([each.text(lambda: session.get("a")) for each in (shop, site)])
+        self.assertEqual(seen, [["1", "None"], ["1", "None"], ["None", "1"]])
+
     def test_each_framework_labels_its_sessions(self):
         Browser().force_login(user := new_user())
         for secret in (b"\xff", None):

@@ -18,11 +18,12 @@ class CookieStoreFallbackTest < Minitest::Test
 
   def store_class = HoldfastRailsSession
 
-  def old_visitor(session_id, logins, **options)
-    jar = ActionDispatch::Request.new(COOKIE_SETTINGS.dup).cookie_jar
-    jar.signed['sid'] = { value: { session_id:, nonce: unique, **logins.transform_keys { "warden.user.#{_1}.key" } } }
+  def old_visitor(session_id, logins, nonce: unique, serializer: :json, **options)
+    settings = COOKIE_SETTINGS.merge('action_dispatch.cookies_serializer' => serializer)
+    jar = ActionDispatch::Request.new(settings.dup).cookie_jar
+    jar.signed['sid'] = { value: { session_id:, nonce:, **logins.transform_keys { "warden.user.#{_1}.key" } } }
     store = app(fallback: Holdfast::Sessions::CookieStoreFallback.new('sid', **options), since: Date.today)
-    Visitor.new(->(env) { store.call(env.merge!(COOKIE_SETTINGS)) }, Rack::Utils.escape(jar['sid']))
+    Visitor.new(->(env) { store.call(env.merge!(settings)) }, Rack::Utils.escape(jar['sid']))
   end
 
   def test_a_copy_from_before_the_logout_of_one_scope_does_not_undo_a_logout
@@ -54,6 +55,16 @@ class CookieStoreFallbackTest < Minitest::Test
       env['warden'].set_user('ann', scope: :user)
     end
     assert_equal [1, 2, 'ann'], browser.data.values_at('a', 'b', 'warden.user.user.key')
+  end
+
+  def test_a_marshaled_cookie_that_json_cannot_hold_is_logged_and_counts_as_unknown
+    values = ["\xFF\x00".b, "\xFF\x00", { "\xFF".b => 1 }, 200.times.reduce([]) { |inner, _| [inner] }]
+    values.each do |nonce|
+      browser = old_visitor(unique, { user: user = unique }, nonce:, serializer: :marshal)
+      assert_equal [nil, nil], users(browser)
+      assert_equal [user, nil], users(log_in(browser, user:))
+    end
+    assert_includes log.string, 'cannot decode a session of the previous store'
   end
 
   def test_a_logout_leaves_the_other_devices_logged_in

@@ -91,6 +91,12 @@ class RackFallbackTest < Minitest::Test
     assert_equal [{}, 1], [old_visitor({ a: 'x' * 600_000 }).data, old_store.records.size]
   end
 
+  def test_a_session_that_json_cannot_hold_is_left_in_the_old_store
+    old_store.deletes = true
+    ["\xFF\x00".b, [].tap { _1 << _1 }].each { |value| assert_empty old_visitor({ a: value }).data }
+    assert_equal [2, 2], [old_store.records.size, log.string.scan('cannot decode').size]
+  end
+
   def test_an_older_daemon_is_reported
     browser = old_visitor(logins(unique, unique))
     error = with_older_daemon { assert_raises(Holdfast::Sessions::Error) { browser.data } }

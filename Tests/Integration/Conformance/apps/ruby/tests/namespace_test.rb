@@ -129,6 +129,29 @@ class AppLabelTest < Minitest::Test
     logged_in(user = unique, session_namespace: 'shop', key: 'former')
     app(session_namespace: 'shop')
     assert_equal 1, revoke(user)
+    refute_includes log.string, 'another app'
+  end
+
+  def test_sparing_another_app_warns
+    logged_in(user = unique, key: 'other')
+    app
+    revoke(user)
+    assert_includes log.string, 'the same session_namespace'
+  end
+
+  def test_closing_an_account_writes_only_if_it_can_have_sessions
+    logged_in(user = unique)
+    cases = [[unique, {}], [user, {}], [unique, { migrate: true }], [unique, { fallback: proc {}, since: Date.today }],
+             [unique, { session_namespace: 'shop', namespace_since: Date.today }]]
+    logouts = cases.map do |name, options|
+      app(**options)
+      sent = []
+      intercepting(->(command, send) { sent.concat(command) && send.call }) do
+        Holdfast::Sessions::AutomaticRevocation.new(Holdfast::Sessions::Helpers.client, nil).revoke_closed(name)
+      end
+      sent.count('SESSION.LOGOUTALL')
+    end
+    assert_equal [0, 1, 1, 1, 1], logouts
   end
 
   def test_an_overloaded_list_does_not_lose_the_revocation

@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Carries out the revocations that follow changes to Django's users."""
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections import deque
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from django.conf import settings
+from django.contrib import auth
+
+from . import django_connection, django_settings, users
+from .django_store import SessionStore
+from .errors import logger
+from .operation import Operation, T
+from .options import Options
+
+# The daemon runs one revocation per connection at a time, and concurrent ones share their wait for the replicas.
+_THREADS_MAX = 32
+
+
+@dataclass(eq=False)
+class Change:
+    cause: str
+    key: Any
+    #: None after a deletion, because the remember-me hook could save the user again.
+    user: object
+    #: The sessions of the request that made the change.
+    sessions: list[object]
+
+    def own_session(self) -> SessionStore | None:
+        for session in self.sessions:
+            if isinstance(session, SessionStore):
+                session._settle()
+                if session._state.user == str(self.key):
+                    return session
+        return None
+
+
+def after_password_change(change: Change, is_disabled: bool) -> None:
+    with _logging_errors(change):
+        options, kept = django_settings.options(), change.own_session()
+        users.invalidate_remember_tokens(options, change.user)
+        if not is_disabled or _with_sessions(options, [change]):
+            django_connection.run(_revocation(options, change.key, None if kept is None else kept._state.id))
+
+
+def after_closing(changes: list[Change]) -> None:
+    """Revokes the sessions of deleted or deactivated users. The app's own code runs only in the calling thread."""
+    with _logging_errors(*changes):
+        options = django_settings.options()
+        affected = _with_sessions(options, changes)
+        own: dict[Change, SessionStore | None] = {}
+        for change in changes:
+            with _logging_errors(change):
+                if (change.user is None and change not in affected) or _can_log_in(change.key):
+                    continue
+                if change.user is not None:
+                    users.invalidate_remember_tokens(options, change.user)
+                if change in affected:
+                    own[change] = change.own_session()
+        for change in _run_all(options, {change: _revocation(options, change.key, None) for change in own}):
+            if (session := own[change]) is not None:
+                session._continue_as_guest()
+
+
+def _can_log_in(key: Any) -> bool:
+    # Some backends admit inactive users, and a deleted row may have been a copy in another database.
+    return any(backend.get_user(key) is not None for backend in auth.get_backends() if hasattr(backend, "get_user"))
+
+
+def _with_sessions(options: Options, changes: list[Change]) -> set[Change]:
+    # Sessions that await adoption are not listed.
+    if options.namespace_since or options.active_fallback or getattr(settings, "HOLDFAST_MIGRATE_FROM", None):
+        return set(changes)
+    found = _run_all(options, {change: users.may_have_sessions(change.key) for change in changes})
+    return {change for change, has_sessions in found.items() if has_sessions}
+
+
+def _revocation(options: Options, key: object, kept_id: str | None) -> Operation[users.Revocation]:
+    if options.is_unnamed:
+        return users.revoke_own(key, kept_id, django_settings.labels())
+    return users.revoke_all(key, kept_id)
+
+
+def _run_all(options: Options, operations: dict[Change, Operation[T]]) -> dict[Change, T]:
+    """Runs the operations concurrently, and returns the results of those that succeed."""
+    client, backend = django_settings.client(options), django_connection.backend()
+    waiting = deque(operations.items())
+    results: dict[Change, T] = {}
+
+    def work() -> None:
+        with contextlib.suppress(IndexError):
+            while True:
+                change, operation = waiting.popleft()
+                with _logging_errors(change):
+                    results[change] = client.run(operation, backend)
+    threads: list[threading.Thread] = []
+    # If the process cannot start a thread, the calling one does the rest.
+    with contextlib.suppress(RuntimeError):
+        for _ in range(min(len(operations), _THREADS_MAX) - 1):
+            (thread := threading.Thread(target=work, name="holdfast-revocation", daemon=True)).start()
+            threads.append(thread)
+    work()
+    for thread in threads:
+        thread.join()
+    return results
+
+
+@contextlib.contextmanager
+def _logging_errors(*changes: Change) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        # The accounts have changed either way.
+        for change in changes:
+            logger.error("Cannot revoke the sessions of user %s after %s: %r", change.key, change.cause, error)
