@@ -134,6 +134,16 @@ import Testing
     }
   }
 
+  @Test func aLogoutWithoutLabelsSparesOtherApps() async throws {
+    try await withSessions { rig, unnamed in
+      let id = text(try unnamed.create("cart", "USER", "ann", "META", #"{"app":"blog"}"#))
+      let shop = try Self.shop(rig)
+      try shop.run("LOGOUTALL", "ann")
+      #expect(try unnamed.run("GET", id).word == "answer")
+      #expect(try shop.run("GET", id).word == "nil")
+    }
+  }
+
   /// Before each step, another host runs a command. The first host then continues or is killed.
   @Test(arguments: ["GET $id", "SET $id new", "DESTROY $id", "LOGOUTALL $user"], [false, true])
   func everyStepIsSafe(_ line: String, isKilled: Bool) async throws {

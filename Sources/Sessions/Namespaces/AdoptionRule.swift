@@ -41,7 +41,9 @@ extension Procedure {
       }
       let sessions = IndexEntry.all(in: answer[0]).filter { $0.stored != nil }
       return work.examineWithSuccessors(sessions, of: user, withDetails: true) { work, statuses in
-        let own: [IndexEntry] = statuses.filter { $0.isLive && rule.covers($0) }.map(\.entry)
+        // If the client has named no label, a labeled session may be that of another app's user.
+        let own: [IndexEntry] = statuses.filter { $0.isLive && rule.covers($0) }
+          .filter { !rule.labels.isEmpty || $0.meta.flatMap(AppLabels.label) == nil }.map(\.entry)
         let revoked = own.filter { rule.namespace.stored(unnamed: $0.stored ?? []) != spared }
         guard !revoked.isEmpty else { return proceed(&work) }
         let revocation = Revocation(user: user, index: index, reason: .logout, nonce: nonce)
