@@ -41,9 +41,6 @@ import Testing
   @Test(arguments: [false, true], [false, true])
   func aLargeWriteRunsOnce(isCluster: Bool, survives: Bool) {
     let shard = StampedShard(isCluster: isCluster)
-    shard.master.server.settings = [
-      ("proto-max-bulk-len", "536870912"), ("client-query-buffer-limit", "1073741824"),
-    ]
     let (before, value) = (shard.master.data, String(repeating: "v", count: 1_100_000))
     shard.rig.send(shard.rig.connect(), "SET other \(value)")
     let client = shard.execute(["SET register \(value)"])

@@ -52,6 +52,11 @@ final class JournaledMaster: FakeCommands {
       connection.outbox.writeInteger(data[0]?[command[1]] == nil ? missing : 1)
       return true
     }
+    if command.starts(with: ["CONFIG", "GET"]) {
+      let limits = ["proto-max-bulk-len", "536870912", "client-query-buffer-limit", "1073741824"]
+      connection.outbox.write(.array(limits.map { .text($0) }), connection.version)
+      return true
+    }
     // A cluster's barrier.
     if command[0] == "EVAL" {
       connection.outbox.writeInteger(1)
