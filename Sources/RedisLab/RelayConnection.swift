@@ -103,7 +103,9 @@ final class RelayConnection: Sendable {
           state.withLock { $0.awaitsCut = true }
         }
       case .cutRequest(let text):
-        if direction == .request, contains(text, tail + data), fired(current) { return cut() }
+        // A match that lies entirely in the tail belongs to a request that was already forwarded.
+        let unsent: [UInt8] = tail.suffix(max(0, text.utf8.count - 1)) + data
+        if direction == .request, contains(text, unsent), fired(current) { return cut() }
       }
       tail = Array((tail + data).suffix(128))
       if direction == .reply, state.withLock({ $0.awaitsCut }) {

@@ -78,8 +78,8 @@ struct FeatureTests {
     }
     #expect(found.map(\.code) == ["acl-too-narrow"])
     // The advised rules start with -@all, so they must repeat what the features need.
-    let end = "+replicaof +client|list +client|pause \(Advised.subscriptionRule(in: .sentinel))."
-    #expect(found.first?.advice.contains(end) == true)
+    let end = "+replicaof +client|list +client|pause \(Doctor.subscriptionRule(in: .sentinel))"
+    #expect(found.first?.advice.hasSuffix(end + " on every node.") == true)
   }
 
   @Test(arguments: ["1000", "2000", "5000", "10000"])

@@ -149,7 +149,8 @@ struct RecommendedSetupTests {
       #expect(text.contains("cluster:\n  addresses:\n    - \(nodes[0])\n"))
       #expect(
         text.hasSuffix(
-          "failover:\n  fastFailover: true\n  hostLossMilliseconds: 600\n  slowReads: fail\n"))
+          "failover:\n  fastFailover: true\n  hostLossMilliseconds: 600\n  slowReads: fail\n"
+            + "  sessionLeaseMilliseconds: 5000\n"))
 
       let plain =
         ["--config", user.file]
