@@ -113,7 +113,9 @@ import Testing
   }
 
   @Test(arguments: [false, true]) func flowingSessionReadsNeverWait(hasReplicas: Bool) {
-    let shard = Shard { $0.sessionLeaseMilliseconds = 2000 }
+    // A read that falls back to its script would renew the write lease too.
+    let shard = Shard { ($0.sessionLeaseMilliseconds, $0.hostLoss) = (2000, nil) }
+    #expect(shard.send(Self.sessionRead, for: 50).count == 1)
     (shard.acknowledging, shard.hasMajority) = (hasReplicas ? [1, 2] : [], !hasReplicas)
     let before = shard.roundCount
     for _ in 0..<50 {
