@@ -19,6 +19,10 @@ extension SessionRunner {
       run.leadReplies? += 1
       lead.withUnsafeBytes { run.operation?.receivedLead($0) }
     }
+    // An outdated part is answered with a null, which cannot be merged. The command restarts.
+    if run.isOutdated, !request.replies.contains(where: ReplyMerge.isError) {
+      return advance(client, position, .null)
+    }
     replies.last?.withUnsafeBytes { advance(client, position, $0) }
   }
 

@@ -47,6 +47,25 @@ import Testing
     #expect(replies(to: "SESSION.DESTROY \(id)") == ["[:0 pending]"])
   }
 
+  @Test func aLogoutRestartsIfAFailoverInterruptsItsEpochRead() throws {
+    let (id, client) = (try cluster.sessionID(), rig.connect())
+    let shards = [cluster.owner(of: id), cluster.owner(of: "sessions:epoch")]
+    rig.send(client, "SET sessions:epoch first")
+    cluster.masters[shards[0]].scriptAnswer = { [epochMaster = cluster.masters[shards[1]]] _ in
+      epochMaster.isFrozen = true
+      return Array("*1\r\n$5\r\nEPOCH\r\n".utf8)
+    }
+    #expect(rig.send(client, "SESSION.DESTROY \(id)").isEmpty)
+    for shard in shards {
+      cluster.promote(shard)
+      cluster.masters[shard].digest = { Script("test", $0).digest }
+    }
+    answerScripts(with: "*1\r\n$2\r\nOK\r\n")
+    cluster.publish()
+    rig.advance(6_000)
+    #expect(client.replies() == ["[:1 confirmed]"])
+  }
+
   @Test func aKillThatFindsNothingNeedsTheReplicasOfEveryShard() {
     answerScripts(with: "*3\r\n$2\r\nOK\r\n*0\r\n$1\r\n0\r\n")
     let command = "SESSION.KILL ann " + String(repeating: "a", count: 24)
