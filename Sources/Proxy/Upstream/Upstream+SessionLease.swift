@@ -10,7 +10,8 @@ extension Upstream {
     return length > 0 ? held.writeLease?.sessionTerm(lasting: length) ?? .unlimited : .unlimited
   }
 
-  /// Returns whether the session lease allows a run's next call, and starts a renewal if one is due.
+  /// Returns whether the session lease allows a run's next call, and starts a renewal if one is
+  /// due.
   func checkSessionLease(for run: SessionRun) -> Bool {
     let lease = sessionLease
     guard lease.isRenewalDue(at: Instant(now)), needsSessionLease(run) else { return true }
@@ -36,8 +37,8 @@ extension Upstream {
       + "(failover.sessionLeaseMilliseconds)"
   }
 
-  /// A revocation grants no access, a command that has begun to write must finish, and a call with a
-  /// fallback does not wait for its shard.
+  /// A revocation grants no access, a command that has begun to write must finish, and a call with
+  /// a fallback does not wait for its shard.
   private func needsSessionLease(_ run: SessionRun) -> Bool {
     if case .part(let part) = run.purpose, part.fallback != nil { return false }
     guard case .client = run.origin.purpose else { return false }

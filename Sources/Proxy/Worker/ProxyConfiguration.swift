@@ -58,8 +58,8 @@ public struct ProxyConfiguration: Sendable {
   package var knowsReplicas = true
   /// The times of the write lease; nil turns it off. It cannot change while a worker runs.
   package var hostLoss: HostLossTiming?
-  /// How long sessions are read from a master after its last confirmation; 0 means forever. It cannot
-  /// change while a worker runs.
+  /// How long sessions are read from a master after its last confirmation; 0 means forever. It
+  /// cannot change while a worker runs.
   package var sessionLeaseMilliseconds: Int64 = 0
   /// The maximum number of clients.
   public var clientsMax = 10_000

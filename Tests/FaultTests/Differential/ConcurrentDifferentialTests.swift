@@ -5,7 +5,8 @@ import TestSupport
 import Testing
 
 /// The rule: no command can tell that it was sent together with others. Several clients send
-/// pipelines concurrently, first to the master and then through a daemon with the recommended setup.
+/// pipelines concurrently, first to the master and then through a daemon with the recommended
+/// setup.
 @Suite("Concurrent clients get the same replies as from Redis itself", .faultTest, .fullTier)
 struct ConcurrentDifferentialTests {
   private static let clientCount = 6

@@ -4,7 +4,8 @@ import Proxy
 import ProxyTestKit
 import RESP
 
-/// A worker with exactly-once writes and one master, which is a cluster's only shard or stands alone.
+/// A worker with exactly-once writes and one master, which is a cluster's only shard or stands
+/// alone.
 final class StampedShard {
   private static let slots = (0..<HashSlot.count).reduce(into: SlotMap()) { $0[$1] = 0 }
 

@@ -3,8 +3,8 @@ import DequeModule
 import Failover
 import RESP
 
-/// Keeps a blocked worker from getting a job whose pop a failover has discarded. A durably pushed job
-/// is still queued or is pushed again, so it would arrive twice. In doubt, the worker gets it.
+/// Keeps a blocked worker from getting a job whose pop a failover has discarded. A durably pushed
+/// job is still queued or is pushed again, so it would arrive twice. In doubt, the worker gets it.
 struct HeldPops: UpstreamComponent {
   let upstream: Upstream
 

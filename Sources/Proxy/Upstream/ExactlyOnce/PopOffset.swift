@@ -5,9 +5,9 @@ import RESP
 /// Where a blocking pop lies in the replication stream, which can prove that a new master lacks it.
 ///
 /// A pop cannot block in a transaction, so it has no ``Stamp``. Instead, ``read`` is sent with it.
-/// If the pop does not block, Redis executes that read next, and reports the offset at which the pop
-/// ends. Otherwise the read runs in the same event-loop iteration as the pop and the write that woke
-/// it (`blocked.c`, `processUnblockedClients`), so no replica has acknowledged either of them.
+/// If the pop does not block, Redis executes that read next, and reports the offset at which the
+/// pop ends. Otherwise the read runs in the same event-loop iteration as the pop and the write that
+/// woke it (`blocked.c`, `processUnblockedClients`), so no replica has acknowledged either of them.
 final class PopOffset {
   static let read = [UInt8].command(["INFO", "replication"])
   /// A longer pop might not reach Redis in one packet with ``read``.
@@ -39,8 +39,8 @@ final class PopOffset {
     bound = (id, acknowledged + min(progress.offset - acknowledged, Self.wakeAndPopBytesMin))
   }
 
-  /// Interprets a new master's reply to ``read``. Its `second_repl_offset` is the first byte that it
-  /// did not receive from the old master (`replication.c`, `shiftReplicationId`).
+  /// Interprets a new master's reply to ``read``. Its `second_repl_offset` is the first byte that
+  /// it did not receive from the old master (`replication.c`, `shiftReplicationId`).
   func finding(in info: RESPValue) -> Stamp.Finding {
     guard let bound, info.infoField("master_replid2") == bound.replicationID,
       let firstMissing = info.infoField("second_repl_offset").flatMap({ UInt64($0) })

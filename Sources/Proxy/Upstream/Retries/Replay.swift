@@ -23,7 +23,8 @@ struct Unanswered {
   var evidence = RecoveryEvidence()
 }
 
-/// Gives each command of an abandoned link its ``RecoveryVerdict``, so that retries keep their order.
+/// Gives each command of an abandoned link its ``RecoveryVerdict``, so that retries keep their
+/// order.
 enum Replay {
   /// - Parameter behind: Lost writes that the same clients sent after `commands`. The writes among
   ///   `commands` are added.

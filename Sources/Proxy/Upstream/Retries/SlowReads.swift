@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Finds the reads and scripts of a lost connection that may have caused its master to hang. A retry
-/// would block the next master too.
+/// Finds the reads and scripts of a lost connection that may have caused its master to hang. A
+/// retry would block the next master too.
 struct SlowReads: WorkerComponent {
   /// Fast failover and host loss detection end a silence sooner than this.
   private static let hangMilliseconds: Int64 = 2000
