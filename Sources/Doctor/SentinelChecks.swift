@@ -119,8 +119,8 @@ extension Doctor {
       Finding(
         .warning, "sentinel-unheard", $0.address,
         "this host cannot subscribe to the sentinel's events",
-        "A failover that it leads may lose acknowledged writes. On this sentinel, run ACL SETUSER "
-          + "NAME \(sentinelRules(for: facts.features))."
+        "A failover that it leads may lose acknowledged writes. Run ACL SETUSER NAME "
+          + "\(sentinelRules(for: facts.features)) on this sentinel."
       )
     }
   }

@@ -19,6 +19,13 @@ struct TerminalTests {
     #expect(narrow.wrapped(red) == red, "colours take no room")
   }
 
+  @Test(arguments: ["ACL SETUSER app +sort (+psubscribe allchannels)", "CONFIG SET appendonly yes"])
+  func aLongServerCommandGetsItsOwnLine(command: String) {
+    let shown = narrow.wrapped("Run \(command) on every node. Then save it.")
+    #expect(shown == "Run\n  \(command)\n  on every node.\n  Then save it.")
+    #expect(narrow.wrapped(shown) == shown)
+  }
+
   @Test func aScreenKeepsItsFirstLines() {
     let text = narrow.cropped("SERVING and much more than fits\nb\nc\nd\ne\n")
     #expect(text == "SERVING and much\u{1B}[0m\nb\nc")

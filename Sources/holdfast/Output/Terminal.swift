@@ -52,15 +52,27 @@ struct Terminal {
     return shown.count { $0 == "\n" } < rows ? shown : shown + "\n" + wrapped(first)
   }
 
-  /// The space at which to break a long line. Nil if the line fits or is a single word.
+  /// The space at which to break a long line. Nil if the line fits or cannot be broken.
   private static func cut(_ line: Substring, _ room: Int) -> Substring.Index? {
     guard let end = place(in: line, after: room) else { return nil }
-    let words = line[..<end]
-    guard let space = words.lastIndex(of: " "), words[..<space].contains(where: { $0 != " " })
-    else {
-      return line[end...].firstIndex(of: " ")
+    let commands: [Range<Substring.Index>] = serverCommands(in: line)
+    let text: Substring = line.drop { $0 == " " }
+    let spaces: [Substring.Index] = text.indices.filter { index in
+      text[index] == " " && !commands.contains { $0.contains(index) }
     }
-    return space
+    return spaces.last { $0 < end } ?? spaces.first
+  }
+
+  /// Commands stay on one line, because `redis-cli` would run the first part of a pasted one.
+  private static func serverCommands(in line: Substring) -> [Range<Substring.Index>] {
+    let names: [String] = ["ACL SETUSER ", "CONFIG SET ", "SENTINEL SET "]
+    let endings: [String] = [", ", ". ", " on ", " if ", " with "]
+    let starts: [Range<Substring.Index>] = names.flatMap { line.ranges(of: $0) }
+    return starts.map { start -> Range<Substring.Index> in
+      let rest: Substring = line[start.upperBound...]
+      let ends: [Substring.Index] = endings.compactMap { rest.firstRange(of: $0)?.lowerBound }
+      return start.lowerBound..<(ends.min() ?? line.endIndex)
+    }
   }
 
   /// The index after `count` characters; nil if the line is shorter. Color codes have no width.

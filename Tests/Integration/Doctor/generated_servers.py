@@ -61,9 +61,11 @@ def shell(lab, command, text=""):
 
 def follow_doctor(lab):
     """Types the printed commands into redis-cli on every node. Returns the findings' codes."""
-    found = findings(lab)
+    found, screen = findings(lab), holdfast("doctor", "--socket", lab.socket)
     for _, advice in found:
-        commands = re.search("Run (.*) on every node", advice)[1].split(", ") + re.findall("CONFIG REWRITE", advice)
+        commands = re.search("Run (.*) on every node", advice)[1].split(", ")
+        expect("commands that are not on one line", [each for each in commands if each not in screen], [])
+        commands += re.findall("CONFIG REWRITE", advice)
         for port in lab.ports:
             shell(lab, f"redis-cli -h {HOST} -p {port}", "\n".join([*commands, ""]))
     expect("findings after the fix", findings(lab), [])
