@@ -35,7 +35,8 @@ extension DeploymentFacts {
   }
 }
 
-// Whether the servers' ACL lets apps do what the daemon forwards.
+// Whether the servers' ACL lets apps do what the daemon forwards. The findings are only advice,
+// because an operator may deny what no app uses, and a warning changes doctor's exit code.
 extension Doctor {
   static let appPermissionChecks: [Check] = [deniedSettings, deniedAppCommands]
 
@@ -48,15 +49,14 @@ extension Doctor {
         let rules: [String] = node.deniedToApps.filter { $0.permission.name == command.name }.rules
         guard !rules.isEmpty else { return nil }
         return Finding(
-          .warning, "allowed-command-denied", node.address,
+          .advice, "allowed-command-denied", node.address,
           "\(setting) needs \(command.name), which Holdfast's user is not allowed to run",
           "Apps get NOPERM. \(grant(rules, at: node)) \(saveUsers)")
       }
     }
   }
 
-  /// This is only advice, because an operator may deny what no app uses. The fix only adds rules,
-  /// so it keeps the operator's own.
+  /// The fix only adds rules, so it keeps the operator's own.
   private static let deniedAppCommands: Check = { facts in
     let configured: [String] = facts.appCommands.filter { $0.setting != nil }.map(\.name)
     return facts.reachableNodes.compactMap { node in

@@ -23,7 +23,8 @@ from topology import HOST
 
 # No file for both Redis and Valkey can name these, so doctor prints their grant.
 VALKEY_ONLY = {"COMMANDLOG|GET", "COMMANDLOG|LEN"}
-FIXED_CODES = ("app-commands-denied", "allowed-command-denied", "blocking-frees", "sentinel-channel-open")
+ADVICE = ("app-commands-denied", "allowed-command-denied", "blocking-frees")
+FIXED_CODES = (*ADVICE, "sentinel-channel-open")
 
 
 def expect(what, found, expected):
@@ -48,6 +49,8 @@ def holdfast(*words):
 
 def findings(lab):
     rows = json.loads(holdfast("doctor", "--json", "--socket", lab.socket))
+    # These servers passed earlier releases' doctor, and scripts check its exit code.
+    expect("findings with an exit code", [row for row in rows if row["code"] in ADVICE and row["exit-code"]], [])
     return [(row["code"], row["advice"]) for row in rows if row["code"] in FIXED_CODES]
 
 
