@@ -134,8 +134,9 @@ public final class SessionCommand: Sendable {
       "Revokes one of a user's sessions by its handle. Returns the number revoked, and "
         + "confirmed or pending."),
     SessionCommand(
-      .logoutAll, "uid [EXCEPT id|KEY key] | *", 2...5, writes: true,
-      "Revokes all of a user's sessions. EXCEPT keeps one session or attached key. With *, "
+      .logoutAll, "uid [EXCEPT id|KEY key] | uid NOWAIT | *", 2...5, writes: true,
+      "Revokes all of a user's sessions. EXCEPT keeps one session or attached key. NOWAIT does "
+        + "not wait for replicas if the user has nothing to revoke. With *, "
         + "revokes the sessions of all users (administrators only). Returns the number revoked, "
         + "and confirmed or pending."),
     SessionCommand(

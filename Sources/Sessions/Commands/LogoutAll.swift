@@ -13,8 +13,10 @@ extension SessionContext {
     let user = try reader.user(configuration)
     var except: SessionTarget?
     var spared: [UInt8] = []
+    let skipsWait: Bool = reader.keyword(["NOWAIT"]) != nil
+    if skipsWait { try reader.finish() }
     while let option = try reader.option() {
-      guard option == "EXCEPT" else { throw reader.unknown("EXCEPT") }
+      guard option == "EXCEPT" else { throw reader.unknown("EXCEPT, or NOWAIT by itself") }
       if reader.keyword(["KEY"]) != nil {
         spared = try attachable(try reader.value(of: "EXCEPT KEY"), reader)
       } else {
@@ -24,7 +26,8 @@ extension SessionContext {
     }
     let former = reader.request.namespace.isNamed ? reader.request.counterpart(ofUser: user) : nil
     return UserLogout(
-      self, user: user, formerUser: former, nonce: nonce(&random), except: except, spared: spared)
+      self, user: user, formerUser: former, nonce: nonce(&random), except: except, spared: spared,
+      skipsWait: skipsWait && former == nil)
   }
 }
 
@@ -43,6 +46,8 @@ struct UserLogout: Procedure {
   private var except: SessionTarget?
   /// The index entry of the attached key to keep.
   private let spared: [UInt8]
+  /// The option `NOWAIT`.
+  private let skipsWait: Bool
   private var tries = 0
   /// The index entries beyond the first page, whose sessions have no tombstone yet.
   private var left: Int64 = 0
@@ -54,7 +59,7 @@ struct UserLogout: Procedure {
 
   init(
     _ context: SessionContext, user: [UInt8], formerUser: SessionRequest.Counterpart?,
-    nonce: [UInt8], except: SessionTarget?, spared: [UInt8]
+    nonce: [UInt8], except: SessionTarget?, spared: [UInt8], skipsWait: Bool
   ) {
     flow = Flow(context)
     self.user = user
@@ -62,6 +67,7 @@ struct UserLogout: Procedure {
     self.nonce = nonce
     self.except = except
     self.spared = spared
+    self.skipsWait = skipsWait
   }
 
   var sparedSession: SessionTarget? { except }
@@ -71,6 +77,7 @@ struct UserLogout: Procedure {
   }
 
   mutating func begin() -> SessionStep {
+    if skipsWait, flow.restarts == 0 { return changeEpochWithoutWait() }
     guard let except else { return changeEpoch(to: nonce) }
     let (context, user, nonce) = (context, user, nonce)
     return readEpochs(of: user) { work, _ in
@@ -103,8 +110,35 @@ struct UserLogout: Procedure {
   /// - Parameter expected: The epoch that the spared session matched. If another logout has
   ///   replaced it, that session must stay revoked.
   private mutating func changeEpoch(to epoch: [UInt8], from expected: [UInt8] = []) -> SessionStep {
+    run(changingEpoch(to: epoch, from: expected, .write)) {
+      $1.word == .ok ? $0.changedEpoch($1) : $0.tryAgain()
+    }
+  }
+
+  /// Replies after one round trip if there is nothing that a failover could revive. A login writes
+  /// the user's epoch first, so one in progress counts as a session.
+  private mutating func changeEpochWithoutWait() -> SessionStep {
+    let indexes: [[UInt8]?] = [keys.attached(toUser: user), keys.legacyIndex(ofUser: user)]
+    let reads: [RedisCall] = indexes.compactMap { $0 }.map { RedisCall.command("EXISTS", [$0]) }
+    // In a cluster, only an optional write is not held for the replicas.
+    let calls: [RedisCall] = reads + [changingEpoch(to: nonce, from: [], .background)]
+    return send(calls.map(\.optional)) { work, replies in
+      guard let answer = replies.last.flatMap(ScriptAnswer.init), answer.word == .ok else {
+        return work.changeEpoch(to: work.nonce)
+      }
+      let hasKeys: Bool = replies.dropLast().contains { $0 != .integer(0) }
+      guard !hasKeys, work.recordEpoch(answer).former.isEmpty, answer.integer(3) == 0 else {
+        return work.changedEpoch(answer)
+      }
+      return .reply(Confirmation.reply(count: 0, isConfirmed: true))
+    }
+  }
+
+  private func changingEpoch(to epoch: [UInt8], from expected: [UInt8], _ effect: RedisCall.Effect)
+    -> RedisCall
+  {
     let index = keys.index(ofUser: user)
-    let call = RedisCall(
+    return RedisCall(
       UserScript.logoutAll,
       [
         index, keys.epoch(ofUser: user), keys.once(nonce, beside: index),
@@ -114,8 +148,7 @@ struct UserLogout: Procedure {
         epoch, expected, context.tombstone, except?.member ?? [],
         context.events.user(user, sparing: except?.member ?? spared),
         UserScript.marker(sparing: except?.stored ?? []),
-      ])
-    return run(call) { $1.word == .ok ? $0.changedEpoch($1) : $0.tryAgain() }
+      ], effect)
   }
 
   private mutating func tryAgain() -> SessionStep {
@@ -123,12 +156,18 @@ struct UserLogout: Procedure {
     return tries < Self.attemptsMax ? begin() : .contended
   }
 
-  private mutating func changedEpoch(_ answer: ScriptAnswer) -> SessionStep {
+  private mutating func recordEpoch(_ answer: ScriptAnswer) -> PendingRevocation.Epoch {
     let (former, current) = (answer.bytes(0) ?? [], answer.bytes(1) ?? [])
     let epoch = PendingRevocation.Epoch(
       user: user, former: former, current: current, spared: except?.stored ?? [])
     // Even without a former epoch, the logout marker must survive a failover.
     revocation = PendingRevocation(members: [], epoch: epoch, hasPlainIDs: context.storesPlainIDs)
+    return epoch
+  }
+
+  private mutating func changedEpoch(_ answer: ScriptAnswer) -> SessionStep {
+    let epoch: PendingRevocation.Epoch = recordEpoch(answer)
+    let (former, current) = (epoch.former, epoch.current)
     let page = IndexEntry.all(in: answer[2]).filter { $0.member != except?.member }
     left = max(0, (answer.integer(3) ?? 0) - Int64(page.count))
     let revocation = Revocation(
