@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+import RESP
+import RedisLab
+import Testing
+
+@testable import Sessions
+
+/// The manual's procedure for removing an app's name: a logout of all users comes first.
+@Suite struct NamespaceRemovalTests {
+  enum Leftover: CaseIterable {
+    case logoutWithoutLabels, nameWithoutTime, endedAdoption, lostAdoption, signedCookie, redisKey
+  }
+
+  /// Without the procedure, each case is a control in which the session comes back.
+  @Test(arguments: Leftover.allCases, [true, false])
+  func noLogoutIsUndone(_ leftover: Leftover, followsProcedure: Bool) async throws {
+    try await withSessions { rig, unnamed in
+      let (shop, id) = (try rig.connect(), "a-session-from-before-the-name")
+      shop.unixSeconds = Int64(time(nil) + 3600)
+      shop.selector = leftover == .nameWithoutTime ? "shop" : "shop@\(shop.unixSeconds)"
+      if leftover == .endedAdoption { shop.unixSeconds += 30 * 86_400 }
+      func logIn() throws {
+        try unnamed.run("CREATE", "cart", "ID", id, "USER", "ann", "META", #"{"app":"flask:1"}"#)
+      }
+      func isAdmitted(by app: Runner) throws -> Bool {
+        if leftover == .signedCookie || leftover == .redisKey {
+          let command = leftover == .redisKey ? "IMPORT" : "CREATE"
+          try app.run(command, "app:1", "ID", id, "USER", "ann", "IFNOTREVOKED")
+        }
+        return try app.run("GET", id).word == "answer"
+      }
+
+      switch leftover {
+      case .logoutWithoutLabels, .nameWithoutTime, .endedAdoption:
+        try logIn()
+        try shop.run("LOGOUTALL", "ann")
+      case .lostAdoption:
+        try logIn()
+        try shop.run("DESTROY", id)
+        let logout = try #require(shop.last?.logouts.first)
+        _ = try unnamed.client.command([bytes("DEL")] + unnamed.allKeys())
+        try logIn()
+        try shop.run(.retry(logout, SessionContext(rig.configuration)))
+      case .signedCookie:
+        #expect(try isAdmitted(by: shop))
+        try shop.run("DESTROY", id)
+      case .redisKey:
+        _ = try unnamed.redis(bytes("SETEX"), bytes("app:1"), bytes(600), bytes("cart"))
+        try shop.run("LOGOUTALL", "ann")
+      }
+
+      if followsProcedure {
+        #expect(try unnamed.run("LOGOUTALL", "*")["state"].text == "confirmed")
+      }
+      #expect(try isAdmitted(by: rig.connect()) != followsProcedure)
+    }
+  }
+}
