@@ -90,11 +90,6 @@ abstract class Sessions
     public function revokeAutomatically(string $user, bool $userExists = true): void
     {
         $this->beginLogout($user, $userExists);
-        // Users are often deleted in bulk, so one without sessions costs no write and no wait for replicas.
-        if (!$userExists && !$this->settings->adopts() && $this->listUnlessOverloaded($user) === []) {
-            $this->revocationState = 'confirmed';
-            return;
-        }
         $states = [];
         if (($own = $this->ownHandles($user)) !== null) {
             (new AppLogouts($this->backend, $this->settings))->record($user, $states['marker']);
@@ -102,7 +97,9 @@ abstract class Sessions
             $own = $this->ownHandles($user);
         }
         if ($own === null) {
-            $this->backend->logoutAll($user, $this->session()?->idFor($user), $this->revocationState);
+            // Users are often deleted in bulk. But only the logout's marker bars an adoption, so it needs the replicas.
+            $noWait = !$userExists && !$this->settings->adopts();
+            $this->backend->logoutAll($user, $this->session()?->idFor($user), $this->revocationState, $noWait);
             return;
         }
         foreach (array_diff($own, [$this->session()?->handleFor($user)]) as $handle) {
@@ -187,21 +184,15 @@ abstract class Sessions
         $this->settings->log("a remember-me cookie can log a revoked device in again. Invalidate its token in $hook.");
     }
 
-    /** @return ?list<array<string, mixed>> */
-    private function listUnlessOverloaded(string $user): ?array
+    /** @return ?list<string> Null unless the user is known to have a session of another app. */
+    private function ownHandles(string $user): ?array
     {
         try {
-            return $this->backend->sessionsOf($user);
+            $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
         } catch (UnavailableException $error) {
             // Logouts are exempt from this limit, and losing one is worse than logging out too many.
             return $error->errorCode() === 'OVERLOADED' ? null : throw $error;
         }
-    }
-
-    /** @return ?list<string> Null unless the user is known to have a session of another app. */
-    private function ownHandles(string $user): ?array
-    {
-        $rows = $this->settings->isUnnamed() ? $this->listUnlessOverloaded($user) ?? [] : [];
         $own = array_filter($rows, fn (array $row): bool => !$this->settings->label?->isForeign($row['meta']));
         return $own === $rows ? null : array_column($own, 'handle');
     }

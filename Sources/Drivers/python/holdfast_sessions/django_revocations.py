@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import threading
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -44,25 +45,23 @@ def after_password_change(change: Change, is_disabled: bool) -> None:
     with _logging_errors(change):
         options, kept = django_settings.options(), change.own_session()
         users.invalidate_remember_tokens(options, change.user)
-        if not is_disabled or _with_sessions(options, [change]):
-            django_connection.run(_revocation(options, change.key, None if kept is None else kept._state.id))
+        django_connection.run(_revoker(options, is_disabled)(change.key, None if kept is None else kept._state.id))
 
 
 def after_closing(changes: list[Change]) -> None:
     """Revokes the sessions of deleted or deactivated users. The app's own code runs only in the calling thread."""
     with _logging_errors(*changes):
         options = django_settings.options()
-        affected = _with_sessions(options, changes)
         own: dict[Change, SessionStore | None] = {}
         for change in changes:
             with _logging_errors(change):
-                if (change.user is None and change not in affected) or _can_log_in(change.key):
+                if _can_log_in(change.key):
                     continue
                 if change.user is not None:
                     users.invalidate_remember_tokens(options, change.user)
-                if change in affected:
-                    own[change] = change.own_session()
-        for change in _run_all(options, {change: _revocation(options, change.key, None) for change in own}):
+                own[change] = change.own_session()
+        revoke = _revoker(options, is_closed=True)
+        for change in _run_all(options, {change: revoke(change.key, None) for change in own}):
             if (session := own[change]) is not None:
                 session._continue_as_guest()
 
@@ -72,18 +71,14 @@ def _can_log_in(key: Any) -> bool:
     return any(backend.get_user(key) is not None for backend in auth.get_backends() if hasattr(backend, "get_user"))
 
 
-def _with_sessions(options: Options, changes: list[Change]) -> set[Change]:
-    # Sessions that await adoption are not listed.
-    if options.namespace_since or options.active_fallback or getattr(settings, "HOLDFAST_MIGRATE_FROM", None):
-        return set(changes)
-    found = _run_all(options, {change: users.may_have_sessions(change.key) for change in changes})
-    return {change for change, has_sessions in found.items() if has_sessions}
-
-
-def _revocation(options: Options, key: object, kept_id: str | None) -> Operation[users.Revocation]:
+def _revoker(options: Options, is_closed: bool) -> Callable[[object, str | None], Operation[users.Revocation]]:
+    """Returns a function of a user and the session to keep, so that a bulk change reads the settings once."""
+    # Accounts are often closed in bulk. But only the logout's marker bars an adoption, so replicas must then have it.
+    adopts = options.namespace_since or options.active_fallback or getattr(settings, "HOLDFAST_MIGRATE_FROM", None)
+    no_wait = is_closed and not adopts
     if options.is_unnamed:
-        return users.revoke_own(key, kept_id, django_settings.labels())
-    return users.revoke_all(key, kept_id)
+        return functools.partial(users.revoke_own, labels=django_settings.labels(), no_wait=no_wait)
+    return functools.partial(users.revoke_all, no_wait=no_wait)
 
 
 def _run_all(options: Options, operations: dict[Change, Operation[T]]) -> dict[Change, T]:

@@ -24,7 +24,7 @@ _FAILED_USERS_MAX = 50_000
 _DATA_BYTES_MAX = 512 << 10
 # How many values follow an option, if not one.
 _ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"ANYIP": 0, b"IFNOTREVOKED": 0, b"BIND": 2,
-          b"LIMIT": 2}
+          b"LIMIT": 2, b"NOWAIT": 0}
 
 _Options = dict[str, Any]
 

@@ -10,7 +10,7 @@ from typing import Any, Literal, Optional, TypedDict
 import redis
 
 from . import app_logouts, pending_logins
-from .errors import error_code, logger
+from .errors import error_code, is_unknown_option, logger
 from .operation import Operation, fields, get_from_any_address, send, text
 from .options import Options
 from .visitor import Visitor
@@ -79,12 +79,6 @@ def devices(user: object, current_handle: str | None) -> Operation[list[Device]]
             return found
 
 
-def may_have_sessions(user: object) -> Operation[bool]:
-    """Unlike a revocation, this writes nothing and does not wait for replicas."""
-    page = yield from send("SESSION.LIST", user_id(user), "CURSOR", "0", ignore=("OVERLOADED",))
-    return page is None or bool(fields(page)[1])
-
-
 def revoke(user: object, handle: str) -> Operation[Revocation]:
     # Handles come from forms, so a malformed one is not an error.
     if len(handle) != 24 or handle.strip("0123456789abcdef"):
@@ -92,12 +86,21 @@ def revoke(user: object, handle: str) -> Operation[Revocation]:
     return _revocation((yield from send("SESSION.KILL", user_id(user), handle)))
 
 
-def revoke_all(user: object, except_id: str | None) -> Operation[Revocation]:
+def revoke_all(user: object, except_id: str | None, no_wait: bool = False) -> Operation[Revocation]:
+    """With `no_wait`, a user without sessions costs no wait for replicas."""
+    if no_wait and not except_id:
+        try:
+            return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), "NOWAIT")))
+        except redis.ResponseError as error:
+            if not is_unknown_option(error):
+                raise
     exception = ["EXCEPT", pending_logins.stored_id(except_id)] if except_id else []
     return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))
 
 
-def revoke_own(user: object, except_id: str | None, labels: Sequence[str]) -> Operation[Revocation]:
+def revoke_own(
+    user: object, except_id: str | None, labels: Sequence[str], no_wait: bool = False
+) -> Operation[Revocation]:
     """Like `revoke_all`, but spares sessions with another app's label, where the same id can mean another user."""
     own = yield from _own_handles(user, labels)
     results: list[Revocation] = []
@@ -107,7 +110,7 @@ def revoke_own(user: object, except_id: str | None, labels: Sequence[str]) -> Op
         # A session may have been adopted before the marker existed.
         own = yield from _own_handles(user, labels)
     if own is None:
-        return (yield from revoke_all(user, except_id))
+        return (yield from revoke_all(user, except_id, no_wait))
     logger.warning("User %s stays logged in to another app without a namespace. If the apps share their users, give "
                    "them the same HOLDFAST_NAMESPACE, so that a change to an account applies to all of them.", user)
     kept = (yield from get_from_any_address(except_id, "NOTOUCH", "FULL")) if except_id else None

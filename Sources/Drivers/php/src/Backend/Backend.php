@@ -77,7 +77,7 @@ interface Backend
     public function kill(string $user, string $handle, ?string &$state = null): bool;
 
     /** Returns the number of revoked sessions, and sets `$state` to `confirmed` or `pending`. */
-    public function logoutAll(string $user, ?string $exceptId, ?string &$state = null): int;
+    public function logoutAll(string $user, ?string $exceptId, ?string &$state = null, bool $noWait = false): int;
 
     /** @return iterable<RevocationEvent> Starts with `missed`, and blocks until the next event. */
     public function revocations(): iterable;

@@ -135,10 +135,14 @@ final class DaemonBackend implements Backend
         return $count === 1;
     }
 
-    public function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId, ?string &$state = null): int
-    {
-        $exception = $exceptId === null ? [] : ['EXCEPT', $exceptId];
-        [$count, $state] = $this->connection->call(['SESSION.LOGOUTALL', $user, ...$exception]);
+    public function logoutAll(
+        string $user,
+        #[\SensitiveParameter] ?string $exceptId,
+        ?string &$state = null,
+        bool $noWait = false
+    ): int {
+        $command = ['SESSION.LOGOUTALL', $user, ...($exceptId === null ? [] : ['EXCEPT', $exceptId])];
+        [$count, $state] = $this->callPreferring($command, $noWait && $exceptId === null ? ['NOWAIT'] : null, [], []);
         return $count;
     }
 

@@ -150,7 +150,7 @@ final class LocalBackend implements Backend
         });
     }
 
-    public function logoutAll(string $user, ?string $exceptId, ?string &$state = null): int
+    public function logoutAll(string $user, ?string $exceptId, ?string &$state = null, bool $noWait = false): int
     {
         [$state, $except] = ['confirmed', $exceptId === null ? null : self::key($exceptId)];
         return $this->transact(function () use ($user, $except): int {

@@ -12,20 +12,20 @@ module Holdfast
         @kept = kept
       end
 
-      def revoke(user)
+      def revoke(user, nowait: false)
         if own_handles(user)
           marker = AppLogouts.new(@client).record(user)
           # A session may have been adopted before the marker existed.
           handles = own_handles(user)
         end
-        return @client.log_out_all(user, except: @kept&.id_for(user)) unless handles
+        return @client.log_out_all(user, except: @kept&.id_for(user), nowait:) unless handles
 
         warn_about_other_app(user)
         Revocation.sum([marker, *kill(user, handles)])
       end
 
-      # Accounts are often closed in bulk, so a user without sessions costs no write and no wait for replicas.
-      def revoke_closed(user) = @client.settings.adopts? || list(user) != [] ? revoke(user) : Revocation.sum([])
+      # Accounts are often closed in bulk. But only the logout's marker bars an adoption, so replicas must then have it.
+      def revoke_closed(user) = revoke(user, nowait: !@client.settings.adopts?)
 
       private
 
@@ -43,14 +43,11 @@ module Holdfast
         own.map { |device| device[:handle] } if foreign.any?
       end
 
-      def shared_sessions(user) = @client.settings.namespace&.started? ? [] : list(user).to_a
-
-      # Returns nil if the daemon is overloaded.
-      def list(user)
-        @client.list(user)
+      def shared_sessions(user)
+        @client.settings.namespace&.started? ? [] : @client.list(user)
       rescue UnavailableError => e
         # Logouts are exempt from this limit, and losing one is worse than logging out too many.
-        raise unless e.code == 'OVERLOADED'
+        e.code == 'OVERLOADED' ? [] : raise
       end
 
       def own?(device) = [nil, @client.settings.label].include?(Payload.parse(device[:meta]&.b)&.fetch('app', nil))

@@ -121,11 +121,13 @@ module Holdfast
 
       def kill(user, handle) = Revocation.new(*call('SESSION.KILL', user, handle).first(2))
 
-      def log_out_all(user, except: nil)
+      def log_out_all(user, except: nil, nowait: false)
         # The daemon reads * as every user, which a user's name must never trigger.
         raise ArgumentError, 'holdfast-sessions: * is not a valid user name' if user.to_s == '*'
 
-        Revocation.new(*call('SESSION.LOGOUTALL', user, except:).first(2))
+        Revocation.new(*call('SESSION.LOGOUTALL', user, except:, nowait: (true if nowait && !except)).first(2))
+      rescue UnknownOptionError
+        nowait ? log_out_all(user, except:) : raise
       end
 
       # The name comes from a login form, so it can be anything.

@@ -110,10 +110,10 @@ runTests([
             same($count + 1, count(backend(['namespace' => $name])->sessionsOf($user)));
         }
     },
-    'deleting a user without sessions writes only during a migration' => function (): void {
+    'deleting a user without sessions is a logout too' => function (): void {
         foreach ([[], ['holdfast.fallback' => fallback([]), 'holdfast.since' => time()]] as $config) {
             same(200, site($user = newName(), $config)(null, fn () => Account::destroy($user))->status);
-            same($config === [], backend()->adopt(newName(), '', TIMES + ['USER' => [$user]]));
+            same(false, backend()->adopt(newName(), '', TIMES + ['USER' => [$user]]));
         }
     },
     'an app can keep the sessions of deleted users' => function (): void {

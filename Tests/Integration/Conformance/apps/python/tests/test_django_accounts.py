@@ -16,8 +16,8 @@ from django.db.models.signals import post_delete
 from django.test import override_settings
 from django_site import Browser, new_user
 
-from holdfast_django import devices
-from holdfast_sessions import FallbackSession
+from holdfast_django import devices, on_revocation
+from holdfast_sessions import FallbackSession, django_settings
 from holdfast_sessions.client import Client
 
 
@@ -168,12 +168,29 @@ class AccountTests(unittest.TestCase):
 
 
 class BulkTests(unittest.TestCase):
-    def test_closing_an_account_without_sessions_writes_nothing(self):
-        relay = support.Relay(self)
+    def test_closing_an_account_without_sessions_does_not_wait_for_replicas(self):
         for change in (disable_password, deactivate, delete):
-            with self.subTest(change.__name__), override_settings(HOLDFAST_URL=relay.path):
+            with self.subTest(change.__name__), just_before(("SESSION.LOGOUTALL", "NOWAIT"), sent := mock.Mock()):
                 change(new_user())
-                self.assertEqual(relay.take(), ["LIST"])
+                sent.assert_called_once()
+
+    def test_it_still_publishes_the_event(self):
+        events = []
+        subscription = django_settings.client(django_settings.options()).subscription
+        subscription.close()
+        on_revocation(events.append)
+        self.addCleanup(subscription.close)
+        support.wait_until(lambda: events)
+        for change in (disable_password, deactivate, delete):
+            key = str((user := new_user()).pk)
+            change(user)
+            support.wait_until(lambda key=key: ("user", key) in [(each["type"], each["user"]) for each in events])
+
+    def test_it_still_revokes_a_login_that_follows_the_listing(self):
+        key, ids = (user := new_user()).pk, []
+        with just_before(("SESSION.LOGOUTALL",), lambda: ids.append(support.create("{}", "USER", key))):
+            delete(user)
+        self.assertEqual((len(ids), devices(key)), (1, []))
 
     def test_it_still_invalidates_remember_tokens(self):
         with override_settings(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=(seen := []).append):

@@ -139,7 +139,7 @@ class AppLabelTest < Minitest::Test
     assert_includes log.string, 'the same session_namespace'
   end
 
-  def test_closing_an_account_writes_only_if_it_can_have_sessions
+  def test_closing_an_account_always_revokes_and_waits_during_an_adoption
     logged_in(user = unique)
     cases = [[unique, {}], [user, {}], [unique, { migrate: true }], [unique, { fallback: proc {}, since: Date.today }],
              [unique, { session_namespace: 'shop', namespace_since: Date.today }]]
@@ -149,9 +149,9 @@ class AppLabelTest < Minitest::Test
       intercepting(->(command, send) { sent.concat(command) && send.call }) do
         Holdfast::Sessions::AutomaticRevocation.new(Holdfast::Sessions::Helpers.client, nil).revoke_closed(name)
       end
-      sent.count('SESSION.LOGOUTALL')
+      [sent.count('SESSION.LOGOUTALL'), sent.count('NOWAIT')]
     end
-    assert_equal [0, 1, 1, 1, 1], logouts
+    assert_equal [[1, 1], [1, 1], [1, 0], [1, 0], [1, 0]], logouts
   end
 
   def test_an_overloaded_list_does_not_lose_the_revocation
