@@ -2,7 +2,7 @@
 'use strict';
 const { setTimeout: sleep } = require('node:timers/promises');
 const { parseObject } = require('./data');
-const { HoldfastError, hasCode, ignoring, isUnknownOption } = require('./errors');
+const { HoldfastError, hasCode, ignoreUnstorable, ignoring, isUnknownOption } = require('./errors');
 
 /** @typedef {Record<string, string | number | boolean | Array<string | number> | undefined>} Options */
 /**
@@ -133,7 +133,7 @@ class Client {
   /** @type {(key: string, options: Options) => Promise<void>} */
   async import(key, options) {
     await this.channel.send(['SESSION.IMPORT', key, ...words(options), 'IFNOTREVOKED'])
-      .catch(ignoring('NOKEY', 'IDTAKEN', 'TOOBIG'));
+      .catch(ignoring('NOKEY', 'IDTAKEN')).catch(ignoreUnstorable);
   }
 
   /**
@@ -146,7 +146,7 @@ class Client {
       await this.create(data, { ...options, ifnotrevoked: true }).catch(ignoring('IDTAKEN', 'NOSESSION'));
       return true;
     } catch (error) {
-      if (!isUnknownOption(error)) return ignoring('TOOBIG')(error) ?? false;
+      if (!isUnknownOption(error)) return ignoreUnstorable(error) ?? false;
       throw new HoldfastError('ERR the option fallback needs SESSION.CREATE IFNOTREVOKED; upgrade holdfastd');
     }
   }

@@ -59,6 +59,15 @@ function isUnknownOption(error) {
 }
 
 /**
+ * A rejection handler for a session that the daemon will never accept, because of its size or its user id.
+ * @param {unknown} error
+ * @returns {undefined}
+ */
+function ignoreUnstorable(error) {
+  return hasCode(error, 'ERR') && error.message.includes(' user ID ') ? undefined : ignoring('TOOBIG')(error);
+}
+
+/**
  * Returns a rejection handler that turns the given error codes into undefined.
  * @param {...string} codes
  * @returns {(error: unknown) => undefined}
@@ -70,4 +79,6 @@ function ignoring(...codes) {
   };
 }
 
-module.exports = { HoldfastError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoring, isUnknownOption };
+module.exports = {
+  HoldfastError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoreUnstorable, ignoring, isUnknownOption,
+};

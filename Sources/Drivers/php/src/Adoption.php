@@ -66,7 +66,7 @@ final class Adoption
      * Creates the session, unless one of its users has been logged out everywhere.
      *
      * @param Closure(string, array<string, list<string|int>>): bool $create
-     * @return bool False if the data is empty, unreadable or too large, and must be left in its store.
+     * @return bool False if the data must stay in its store: it is empty, unreadable, too large or has an invalid user.
      */
     private function store(
         #[\SensitiveParameter] string $id,
@@ -82,7 +82,7 @@ final class Adoption
             $this->createUnlessRevoked($id, $data, $create, $user, $users, $linked);
             return true;
         } catch (HoldfastException $error) {
-            if ($error->errorCode() !== 'TOOBIG') {
+            if ($error->errorCode() !== 'TOOBIG' && !str_contains($error->getMessage(), ' user ID ')) {
                 throw $error;
             }
             $this->logRefusal($error->getMessage());

@@ -65,6 +65,11 @@ def is_unknown_option(error: BaseException | None) -> bool:
     return isinstance(error, redis.ResponseError) and "is not a valid option" in str(error)
 
 
+def is_unstorable(error: BaseException | None) -> bool:
+    """Returns whether the daemon will never accept a session, because of its size or its user id."""
+    return error_code(error) == "TOOBIG" or (isinstance(error, redis.ResponseError) and " user ID " in str(error))
+
+
 def is_password_error(error: BaseException | None) -> bool:
     # redis-py 4.3 does not know WRONGPASS.
     return isinstance(error, redis.AuthenticationError) or error_code(error) == "WRONGPASS"

@@ -12,11 +12,12 @@ import redis
 
 from . import app_logouts
 from .data import Data, DataFormat
-from .errors import error_code, is_unknown_option, logger
+from .errors import is_unknown_option, is_unstorable, logger
 from .operation import SESSION_ID, Command, Operation, fields, send, text
 from .users import user_id
 
 _OLD_DAEMON = "the fallback setting needs SESSION.CREATE IFNOTREVOKED; upgrade holdfastd"
+_REFUSED = "Cannot adopt a session of the fallback store; leaving its record unchanged: %s"
 # For this long, a claimed cookie whose adoption was interrupted can be presented again.
 _CLAIM_SECONDS = 3600
 
@@ -61,7 +62,12 @@ def adopt(
         raise ValueError("The fallback hook must return an id of 16 to 256 printable ASCII characters.")
     if (converted := data_format.convert(lambda: found.data)) is None:
         return session_id
-    user = data_format.user(found.data) if found.user is None else user_id(found.user)
+    try:
+        user = None if found.user is None else user_id(found.user)
+    except ValueError as error:
+        logger.error(_REFUSED, error)
+        return session_id
+    user = user or data_format.user(found.data)
     try:
         if found.login is not None and not (yield from _claim(found.login, session_id)):
             return session_id
@@ -71,9 +77,9 @@ def adopt(
     except redis.ResponseError as error:
         if is_unknown_option(error):
             raise redis.ResponseError(_OLD_DAEMON) from error
-        if error_code(error) != "TOOBIG":
+        if not is_unstorable(error):
             raise
-        logger.error("Cannot adopt a session of the fallback store; leaving its record unchanged: %s", error)
+        logger.error(_REFUSED, error)
         return session_id
     if found.delete:
         yield from _call(found.delete)

@@ -10,7 +10,7 @@ import redis
 
 from . import app_logouts
 from .data import Data, DataFormat
-from .errors import error_code, logger
+from .errors import is_unstorable, logger
 from .operation import Operation, send
 
 
@@ -40,7 +40,7 @@ class PreviousStore:
                 "SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *owner,
                 "IFNOTREVOKED", *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN")))
         except redis.ResponseError as error:
-            if error_code(error) != "TOOBIG":
+            if not is_unstorable(error):
                 raise
             logger.error("Cannot adopt a session of the previous store; leaving its key unchanged: %s", error)
             return False

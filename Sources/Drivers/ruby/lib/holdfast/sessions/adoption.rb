@@ -28,17 +28,27 @@ module Holdfast
         @user, *@other_users = [*user, *client.settings.users_in(@data)].uniq
       end
 
-      # Yields the text and the user to a block that stores the session, and returns the block's result.
+      # Yields the text and the user to a block that stores the session, and returns the block's result. Returns nil
+      # if the session is too large or has an invalid user, which the client has logged.
       def store(**attributes)
         links = @other_users.to_h { |user| [user, link_id(user)] }
         created = link(links, **attributes)
         data = created && links.any? ? @data.merge(Payload::LOGINS_KEY => links) : @data
         result = @logouts.guard(@id, @user) { |owner| yield JSON.generate(data), owner }
-        created.each { |id| @client.destroy(id) } if created&.any? && !@client.look_up(@id)
+        discard(created.to_a)
         result
+      rescue Error => e
+        unstorable?(e) ? discard(links.values) : raise
       end
 
       private
+
+      def unstorable?(error) = error.code == 'TOOBIG' || error.message.include?(' user ID ')
+
+      def discard(ids)
+        ids.each { |id| @client.destroy(id) } unless ids.empty? || @client.look_up(@id)
+        nil
+      end
 
       # Concurrent requests must arrive at the same links.
       def link_id(user) = Digest::SHA256.hexdigest(JSON.generate(['link', @id, user]))

@@ -105,7 +105,7 @@ module Holdfast
       def get_key(key) = ignoring('WRONGTYPE') { call('GET', key) }
 
       def import(key, **options)
-        ignoring('NOKEY', 'IDTAKEN', 'TOOBIG') { call('SESSION.IMPORT', key, **options, ifnotrevoked: true) }
+        ignoring('NOKEY', 'IDTAKEN') { call('SESSION.IMPORT', key, **options, ifnotrevoked: true) }
       end
 
       def list(user)

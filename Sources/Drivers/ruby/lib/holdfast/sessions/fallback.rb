@@ -31,7 +31,8 @@ module Holdfast
       private
 
       def prepare(id, data, user)
-        name = UserNames.of(user, @client.settings).first if user
+        # An empty id is the old record's fault and not the hook's, so the daemon refuses it like other invalid ones.
+        name = user == '' ? user : UserNames.of(user, @client.settings).first if user
         Adoption.converting(@client.settings) { Adoption.new(@client, id, data, name) }
       end
 
@@ -45,15 +46,12 @@ module Holdfast
         stored.is_a?(Client::Stored) && stored.data == claimant
       end
 
-      # Returns nil if the data is too large, which the client has logged.
       def create(text, **options)
         @client.adopt(text, **options)
       rescue UnknownOptionError
         message = 'ERR this holdfastd is too old for the option fallback; upgrade it'
         @client.settings.log(message)
         raise Error, message
-      rescue Error => e
-        raise unless e.code == 'TOOBIG'
       end
     end
   end

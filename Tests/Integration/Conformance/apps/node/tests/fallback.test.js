@@ -132,6 +132,16 @@ test('a record that JSON cannot hold is logged and kept', async (t) => {
   assert.equal(logs.filter((line) => line.includes('cannot convert')).length, 2);
 });
 
+test('a record with an invalid user is logged and kept', async (t) => {
+  const { oldVisitor, records, removed, logs } = await switched(t);
+  for (const user of ['*', 'x'.repeat(257)]) {
+    const visitor = await oldVisitor();
+    records.get(visitor.id).passport.user = user;
+    assert.deepEqual([await visitor.read(who), removed], [[null, null], []]);
+  }
+  assert.ok(logs.some((line) => line.includes('user ID')));
+});
+
 test('the fallback ends after 30 days, and its settings are checked', async (t) => {
   const visitor = await (await switched(t, { fallback: { since: daysAgo(30), read: assert.fail } })).oldVisitor();
   assert.deepEqual(await visitor.read(who), [null, null]);

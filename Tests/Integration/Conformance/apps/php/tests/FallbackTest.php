@@ -68,8 +68,9 @@ runTests([
     'binary data is adopted' => function (): void {
         same(['a' => "\xff\0"], load(fallback([$id = newName() => 'a|' . serialize("\xff\0")]), $id));
     },
-    'a record that is too large, or whose user no longer fits its class, is logged and kept' => function (): void {
-        foreach (['a|' . serialize(str_repeat('x', 600000)), 'user_id|O:6:"UserId":0:{}'] as $data) {
+    'a record that is too large, or whose user is invalid or unreadable, is logged and kept' => function (): void {
+        $users = ['user_id|O:6:"UserId":0:{}', 'user_id|s:1:"*";', 'user_id|' . serialize(str_repeat('x', 257))];
+        foreach (['a|' . serialize(str_repeat('x', 600000)), ...$users] as $data) {
             $store = fallback($rows = [$id = newName() => $data]);
             command('SET', "old:$id", $data, 'EX', '600');
             $log = new ArrayObject();

@@ -110,6 +110,13 @@ class DjangoTests(unittest.TestCase):
             with falling_back(lambda _, record=record: record), self.assertLogs("holdfast_sessions"):
                 self.assertEqual(Browser(support.unique()).text(lambda request: dict(request.session)), "{}")
 
+    def test_an_invalid_user_is_logged_and_left_alone(self):
+        for user in ("*", "x" * 257):
+            for record in (FallbackSession({"_auth_user_id": user}, delete=self.fail),
+                           FallbackSession({"a": 1}, user, delete=self.fail)):
+                with falling_back(lambda _, record=record: record), self.assertLogs("holdfast_sessions"):
+                    self.assertEqual(Browser(support.unique()).text(lambda request: dict(request.session)), "{}")
+
     def test_an_error_in_the_hook_fails_the_request(self):
         for hook in (lambda _: 1 / 0, lambda _: support.use_missing_cache()):
             with falling_back(hook):

@@ -97,6 +97,15 @@ class RackFallbackTest < Minitest::Test
     assert_equal [2, 2], [old_store.records.size, log.string.scan('cannot decode').size]
   end
 
+  def test_a_session_with_an_invalid_user_is_left_in_the_old_store
+    old_store.deletes = true
+    valid = unique
+    [['*', valid], [valid, 'x' * 257]].each { |names| assert_empty old_visitor(logins(*names)).data }
+    assert_empty old_visitor({ a: 1 }, user: '').data
+    assert_equal [3, 3], [old_store.records.size, log.string.scan('user ID').size]
+    assert_equal 0, HoldfastSession.logout_everywhere("admin:#{valid}").count
+  end
+
   def test_an_older_daemon_is_reported
     browser = old_visitor(logins(unique, unique))
     error = with_older_daemon { assert_raises(Holdfast::Sessions::Error) { browser.data } }
