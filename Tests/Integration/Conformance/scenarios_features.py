@@ -119,6 +119,14 @@ def legacy_session(site, user):
 
 
 @scenario(daemon=True, needs="legacy")
+def migration_treats_an_invalid_user_as_logged_out(site):
+    browser = legacy_session(site, "*")
+    expect(browser.user(), None, "the user")
+    browser.do(["login", user := site.new_user()])
+    expect(browser.user(), user, "the user after a new login")
+
+
+@scenario(daemon=True, needs="legacy")
 def migration_adopts_a_session_with_its_user(site):
     expect(legacy_session(site, None).get("cart"), "7 ü", "an anonymous visitor's value")
     user = site.new_user()
