@@ -160,6 +160,13 @@ public struct ReplicaRecord: Hashable, Sendable {
   public var isFollowing: Bool { isLinkedToMaster && !flags.isDown }
 }
 
+extension [ReplicaRecord] {
+  /// Every address of the other replicas.
+  func addresses(besides replica: NodeAddress) -> [NodeAddress] {
+    map { $0.aliases + [$0.address] }.filter { !$0.contains(replica) }.flatMap { $0 }
+  }
+}
+
 /// The result of one poll: `MASTER`, then `GET-MASTER-ADDR-BY-NAME`, in one pipeline.
 ///
 /// After a promotion, the leader's `MASTER` shows the old address with the new epoch for a while,

@@ -48,6 +48,16 @@ package enum SwitchoverChecks {
       "Sentinel has not yet seen that \(replica.address) stopped replicating; \(transientSuffix)"
   }
 
+  /// In-sync writes do not wait for a chained replica either.
+  package static func chainProblem(
+    of replica: NodeIdentity, at address: NodeAddress, among replicas: [ReplicaRecord],
+    master: (address: NodeAddress, identity: NodeIdentity)
+  ) -> String? {
+    let others: [NodeAddress] = replicas.addresses(besides: address)
+    return replica.isChained(to: master.identity, at: master.address, besides: others)
+      ? "\(address) replicates through another replica; \(transientSuffix)" : nil
+  }
+
   /// - Parameter replicas: The sentinel's current reply to `SENTINEL REPLICAS`.
   package static func roleProblem(at sentinel: NodeAddress, replicas: [ReplicaRecord]) -> String? {
     // A node that is down keeps its last role.

@@ -108,6 +108,36 @@ import Testing
     #expect(!isExempt { $0.isLinkedToMaster = true })
   }
 
+  @Test func aChainedReplicaLeavesOnlyIfItCannotOvertakeAHolder() {
+    func isExempt(source: UInt64 = 10, _ change: (inout NodeIdentity, inout NodeIdentity) -> Void)
+      -> Bool
+    {
+      var master = NodeIdentity(role: "master", runID: "run-a", replicationID: "history")
+      master.replicas = [ConnectedReplica(address: b, offset: 5)]
+      var node = NodeIdentity(
+        role: "slave", runID: "run-c", offset: 5, replicationID: "history", master: b,
+        isLinkedToMaster: true)
+      change(&node, &master)
+      var driver = driver([b, c].map { ReplicaRecord(address: $0, offset: 3) })
+      (driver.nodes[Driver.a], driver.nodes[c]) = (.says(master), .says(node))
+      for _ in 0..<2 {
+        driver.pass(100)
+        driver.send(
+          .linkReported(LinkReport(generation: driver.view.generation, request: .replicas)))
+      }
+      driver.pass(2000)
+      #expect(inSync(driver, [b: 10, c: 9])?.missing.count == 1, "it was repointed")
+      return inSync(driver, [b: source])?.missing == []
+    }
+    let alias = ConnectedReplica(address: NodeAddress(host: "alias", port: 6379), offset: 5)
+    #expect(isExempt { _, _ in })
+    #expect(!isExempt(source: 9) { _, _ in })
+    #expect(!isExempt { node, _ in node.priority = 10 })
+    #expect(!isExempt { node, _ in node.replicationID = "of a promoted node" })
+    #expect(!isExempt { node, _ in node.master = Driver.a })
+    #expect(!isExempt { _, master in master.replicas.append(alias) })
+  }
+
   @Test func aLoadingReplicaStaysIfItsOldRecordWouldWin() {
     let driver = driver(
       [ReplicaRecord(address: b, offset: 3), ReplicaRecord(address: c, offset: 50)],

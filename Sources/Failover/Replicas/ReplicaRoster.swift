@@ -9,6 +9,7 @@
 /// With in-sync durability, a replica is left out in these cases:
 /// - It has crashed, and the sentinels have lost their connections to it.
 /// - It is loading or joining, and reports that its link is down.
+/// - It replicates through another replica, and so cannot get ahead of that one.
 /// - It is frozen or unreachable, according to the servers' timeout or host loss detection.
 /// - It lags, and the sentinels have recorded another replica as ahead.
 /// - It is in a full resync or was the master, and reports no higher offset than the others.
@@ -74,7 +75,7 @@ package struct ReplicaRoster: Sendable, Equatable {
   /// After a planned failover, the previous master is not a replica yet.
   var isFormerMasterJoining: Bool
   var evidence: Evidence
-  /// The replicas that have reported a broken link to this host.
+  /// The replicas that have reported a broken or indirect link to this host.
   var detached: [NodeAddress: Rank] = [:]
 
   /// How many acknowledgements are likely to be enough. Only a hint for the first `WAIT`.
@@ -200,7 +201,7 @@ package struct ReplicaRoster: Sendable, Equatable {
     }
   }
 
-  /// Whether a replica is not replicating, and loses to a holder once Sentinel has read that
+  /// Whether a replica has no direct link, and loses to a holder once Sentinel has read that
   /// holder's offset again. Sentinel's own failover does so after the crash. A forced one may not,
   /// so every daemon checks the live replicas first (``FailoverConditions``, ``SwitchoverChecks``).
   private func isDetached(

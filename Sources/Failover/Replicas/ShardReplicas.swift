@@ -15,7 +15,7 @@ struct ShardReplicas: Sendable, Equatable {
     var isPromotable: Bool
     /// A majority of the masters has marked it as failed, or its process is gone.
     var isDown: Bool
-    /// It is a former master, or a replica that reports a broken link.
+    /// It is a former master, or a replica that reports a broken or indirect link.
     var isDetached: Bool
     /// It does not answer, and the masters have confirmed that it was not promoted.
     var isLost = false
@@ -30,11 +30,19 @@ struct ShardReplicas: Sendable, Equatable {
     _ absent: AbsentReplicas
   ) {
     isClusterDown = master.isClusterDown
+    func isChained(_ follower: ClusterMember) -> Bool {
+      guard let node = probes.identity(of: follower), node.master != master.address,
+        let source = probes.identity(of: master)
+      else { return false }
+      let others: [NodeAddress] = followers.filter { $0.id != follower.id }.compactMap(\.address)
+      return node.isChained(to: source, at: master.address, besides: others)
+    }
     members = followers.map { follower in
       Member(
         address: follower.address, isPromotable: follower.allowsFailover,
         isDown: follower.isFailed || probes.result(at: follower.address) == .failed(.refused),
-        isDetached: follower.isMaster || probes.identity(of: follower).map(Self.isDetached) == true,
+        isDetached: follower.isMaster || probes.identity(of: follower).map(Self.isDetached) == true
+          || isChained(follower),
         isLost: absent.isPromotionRuledOut(follower) && probes.failure(of: follower) != nil)
     }
   }

@@ -11,14 +11,22 @@ extension TrackerInput {
     return ReplicaSelection(self).eligible + joining.map(\.address)
   }
 
-  /// The replicas that report a broken link to the master. They are probed until it is restored.
+  /// The replicas that report no direct link to the master. They are probed until they have one.
   /// During a failover, such a report may precede the replica's promotion, so none counts.
   var detachedReplicas: [NodeAddress: ReplicaRoster.Rank] {
-    guard view.isServing, failover == nil, promotion == nil, nodes.isAnyDetached else { return [:] }
+    guard view.isServing, failover == nil, promotion == nil, nodes.hasReplica else { return [:] }
     return awaitedReplicas.reduce(into: [:]) { ranks, replica in
-      guard let identity = nodes[replica]?.identity, identity.isDetachedReplica else { return }
+      guard let identity = nodes[replica]?.identity,
+        identity.isDetachedReplica || isChained(identity, at: replica)
+      else { return }
       ranks[replica] = ReplicaRoster.Rank(priority: identity.priority, offset: identity.offset)
     }
+  }
+
+  private func isChained(_ replica: NodeIdentity, at address: NodeAddress) -> Bool {
+    guard let generation, replica.master != generation.address else { return false }
+    let others: [NodeAddress] = ReplicaLists(self).ofMaster?.addresses(besides: address) ?? []
+    return replica.isChained(to: generation.lastIdentity, at: generation.address, besides: others)
   }
 
   /// The replicas whose last probe got no answer. They are probed until they return.

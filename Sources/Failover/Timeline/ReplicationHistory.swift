@@ -10,6 +10,20 @@ extension NodeIdentity {
       || (!replicationID.isEmpty && replicationID == master.replicationID)
   }
 
+  /// Whether this node replicates a master through another replica, as after a start with an
+  /// outdated `replicaof`. It then acknowledges no write, and is never ahead of that replica.
+  ///
+  /// - Parameter others: The master's other replicas. Any further one that the master lists could
+  ///   be this node under another name.
+  func isChained(to master: NodeIdentity, at address: NodeAddress?, besides others: [NodeAddress])
+    -> Bool
+  {
+    guard role == "slave", isLinkedToMaster, let source = self.master, source != address,
+      !replicationID.isEmpty, replicationID == master.replicationID
+    else { return false }
+    return !master.replicas.isEmpty && master.replicas.allSatisfy { others.contains($0.address) }
+  }
+
   /// Whether this node has a different replication history. A promoted replica keeps the old one as
   /// its second id (`replication.c`, `shiftReplicationId`).
   func isUnrelated(to old: NodeIdentity) -> Bool {

@@ -95,15 +95,26 @@ extension TopologyMonitor {
     guard configuration.areWritesReplicated(), let leader = status.sentinelsToCommand.first else {
       return nil
     }
-    for replica in await replicas(listedBy: leader.address, masterName: masterName)
-    where replica.priority > 0 && !replica.flags.contains(.subjectivelyDown) {
-      let dialer = Dialer(node: replica.address, .operators, configuration, group)
-      let info = try? await ask(dialer, [["INFO", "replication"]]).replies.first
-      let problem = SwitchoverChecks.linkProblem(
-        of: replica, linkStatus: info?.infoField("master_link_status"))
+    let listed: [ReplicaRecord] = await replicas(listedBy: leader.address, masterName: masterName)
+    for replica in listed where replica.priority > 0 && !replica.flags.contains(.subjectivelyDown) {
+      guard let node = await identity(of: replica.address), !node.isMaster else { continue }
+      var problem = SwitchoverChecks.linkProblem(
+        of: replica, linkStatus: node.isLinkedToMaster ? "up" : "down")
+      if problem == nil, let address = status.view.address, node.master != address,
+        let master = await identity(of: address)
+      {
+        problem = SwitchoverChecks.chainProblem(
+          of: node, at: replica.address, among: listed, master: (address, master))
+      }
       if let problem { return problem }
     }
     return nil
+  }
+
+  private func identity(of node: NodeAddress) async -> NodeIdentity? {
+    let dialer = Dialer(node: node, .operators, configuration, group)
+    let commands = NodeIdentity.handshake + NodeIdentity.commands(withMaintenance: false)
+    return try? await NodeIdentity(replies: ask(dialer, commands).replies)
   }
 
   /// Describes the first replica whose clock differs from the master's.

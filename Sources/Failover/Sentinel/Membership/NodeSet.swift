@@ -49,7 +49,7 @@ struct NodeSet {
 
   var isAnySilent: Bool { records.values.contains { $0.silentSince != nil } }
 
-  var isAnyDetached: Bool { records.values.contains { $0.identity?.isDetachedReplica == true } }
+  var hasReplica: Bool { records.values.contains { $0.identity?.isMaster == false } }
 
   func result(of address: NodeAddress) -> NodeRecord.Result { records[address]?.result ?? .unknown }
 
