@@ -126,6 +126,8 @@ package struct DeploymentFacts: Sendable, Equatable {
     package var reason: String
     /// How long it has lasted, in seconds.
     package var seconds: Int64
+    /// The fix that `holdfast status` names, if any.
+    package var advice: String?
 
     /// An outage that has lasted for so many seconds.
     package init(reason: String, seconds: Int64) {

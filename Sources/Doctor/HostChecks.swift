@@ -12,15 +12,16 @@ extension Doctor {
   private static let notServing: Check = { facts in
     guard let outage = facts.outage else { return [] }
     if let cluster = facts.cluster { return [clusterOutage(outage, cluster)] }
+    let impact: String = "Requests are waiting or failing.\(outage.advice.map { " \($0)" } ?? "")"
     return [
       Finding(
         .critical, "not-serving", "this host",
         "no usable master for \(outage.seconds) s: \(outage.reason)",
         facts.masterName == nil
-          ? "Requests are waiting or failing. Check that Redis is up, then check redis.address, "
+          ? "\(impact) Check that Redis is up, then check redis.address, "
             + "redis.username, "
             + "redis.passwordFile and redis.tls."
-          : "Requests are waiting or failing. Fix the findings below. If other hosts are serving, "
+          : "\(impact) Fix the findings below. If other hosts are serving, "
             + "check this host's network, credentials and settings."
       )
     ]
@@ -38,6 +39,7 @@ extension Doctor {
       title += outage.reason
       impact = "Requests for the affected slots are waiting or failing; the others are served."
     }
+    if let fix = outage.advice { impact += " \(fix)" }
     var advice = "Check that the nodes in cluster.addresses are up and belong to one cluster, then "
     advice += "check redis.username, redis.passwordFile and redis.tls."
     if cluster.awaitsAcceptance {

@@ -155,6 +155,7 @@ public struct TrackerStatus: Sendable, Equatable {
   package var cluster: ClusterStatus?
   /// Nil for a fixed node.
   package var layout: ServerLayout?
+  var outageCause: OutageCause?
   /// The accumulated downtime.
   public var availability = Availability()
   /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.

@@ -121,6 +121,7 @@ extension ClusterTracker {
     status.layout = ServerLayout(self, cluster)
     status.cluster?.halfOpenSlots = view.halfOpenSlots
     status.awaited = awaited(cluster)
+    status.outageCause = OutageCause(self, cluster)
     let unassigned = cluster.unassignedSlotCount
     switch RiskKind(unassignedSlotCount: unassigned) {
     case .failover:

@@ -91,7 +91,9 @@ extension Console {
     switch status.view.state {
     case .serving: return nil
     case .waiting(let reason), .hopeless(let reason):
-      return DeploymentFacts.Outage(reason: reason, seconds: seconds)
+      var outage = DeploymentFacts.Outage(reason: reason, seconds: seconds)
+      outage.advice = status.outageAdvice
+      return outage
     }
   }
 

@@ -33,6 +33,7 @@ extension Snapshot {
         ("troubles", .array(troubles.map { .text($0.text) })),
         ("warnings", .array(warnings.map { .text($0) })),
         ("failovers", .array(failovers.values(last: 5))),
+        ("outage-advice", monitor.outageAdvice.map { .text($0) } ?? .null),
         ("needs-restart", .array(unappliedSettings.needRestart.map { .text($0) })),
       ]
     return .fields(fields + protection)

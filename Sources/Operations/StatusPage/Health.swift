@@ -81,6 +81,7 @@ struct Health {
           : "Unavailable\(age). Last master: \(address ?? "none").")
       details.append("Cause: \(reason).")
       if let awaited = snapshot.monitor.awaited { details.append("Waiting for \(awaited).") }
+      if let advice = snapshot.monitor.outageAdvice { details.append(advice) }
     }
     if let cluster = snapshot.monitor.cluster, !cluster.owners.isEmpty {
       let shards = "\(cluster.servingShardCount) of \(counted(cluster.owners.count, "shard"))"

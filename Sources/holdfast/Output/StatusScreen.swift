@@ -148,6 +148,9 @@ struct StatusScreen {
     for (label, line) in failures(status) { text += drawing.field(label, line) }
     if let waits = waits(status) { text += drawing.field(isServing ? "Writes" : "Requests", waits) }
     if !status.isNull("awaited") { text += drawing.field("Waiting for", status.text("awaited")) }
+    if !status.isNull("outage-advice") {
+      text += drawing.field("Fix", status.text("outage-advice"))
+    }
     text += ShardScreen(status, drawing)?.head ?? master(status)
     if isServing { text += redundancy(status) }
     if !status.isNull("durability") {

@@ -147,6 +147,7 @@ extension TrackerStatus {
     downAfterMilliseconds = set.reachable.filter { !set.isForeign($0) }
       .compactMap { $0.report?.downAfterMilliseconds }.max()
     awaited = Diagnosis(input).awaited
+    outageCause = OutageCause(input)
     risk =
       set.reachable.isEmpty ? "no sentinel is reachable" : set.shortage(votes) ?? lists.shortage
     givesUpMilliseconds = publisher.givesUpAt(input)
