@@ -65,6 +65,7 @@ struct ReplicaShortage: Equatable {
 extension Snapshot {
   /// Why writes wait for replicas; nil if they do not.
   var replicaPause: String? {
-    ReplicaShortage(monitor, settings.durability)?.pauseReason ?? WriteLeaseLapse(monitor)?.reason
+    ReplicaShortage(monitor, settings.durability)?.pauseReason
+      ?? WriteLeaseLapse(monitor, settings)?.reason
   }
 }

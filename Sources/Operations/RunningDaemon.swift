@@ -52,7 +52,8 @@ package struct RunningDaemon: Sendable {
     let status = monitor.status
     let shortage = ReplicaShortage(status, live.current.durability)
     let derived = [
-      shortage?.trouble, WriteLeaseLapse(status)?.trouble, status.cluster?.halfOpenTrouble,
+      shortage?.trouble, WriteLeaseLapse(status, live.current)?.trouble,
+      status.cluster?.halfOpenTrouble,
       status.cluster?.foreignSeedTrouble,
     ]
     let recorded = troubles.all + derived.compactMap { $0 } + poolTroubles

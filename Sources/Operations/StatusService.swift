@@ -52,7 +52,7 @@ package struct StatusService: Service {
   }
 
   private func logWriteLeaseLapse(_ status: TrackerStatus, after last: inout WriteLeaseLapse?) {
-    let current = WriteLeaseLapse(status)
+    let current = WriteLeaseLapse(status, daemon.live.current)
     if let event = WriteLeaseLapse.event(from: last, to: current) { daemon.events.post(event) }
     last = current
   }

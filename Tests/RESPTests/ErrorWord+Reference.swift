@@ -7,7 +7,7 @@ extension ErrorWord {
   var meaning: String {
     switch self {
     case .noMaster:
-      "No usable master, or too few in-sync replicas for a write, within `failover.waitMilliseconds`."
+      "No usable master, too few in-sync replicas for a write, or no session lease for a session command, within `failover.waitMilliseconds`."
     case .uncertain: "The reply was lost, and the command could not be retried safely or in time."
     case .unreplicated: "Replicas did not confirm a write in time (`durability.mode: replicated`)."
     case .overloaded: "A limit on requests, bytes, connections or locks was reached."
