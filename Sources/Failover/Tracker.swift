@@ -156,6 +156,8 @@ public struct TrackerStatus: Sendable, Equatable {
   /// Nil for a fixed node.
   package var layout: ServerLayout?
   var outageCause: OutageCause?
+  /// The last master of each shard, even if it is down.
+  package var seenMasters: [SeenMaster] = []
   /// The accumulated downtime.
   public var availability = Availability()
   /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.

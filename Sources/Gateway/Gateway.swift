@@ -15,6 +15,7 @@ package final class Gateway: Sendable {
   private let shared: SharedParts
   /// Nil without a usable state directory.
   package let clusterIdentityFile: ClusterIdentityFile?
+  package let history: HostHistory
   private let listeners = NIOLockedValueBox(Listeners())
 
   private struct Listeners {
@@ -52,6 +53,7 @@ package final class Gateway: Sendable {
     }
     self.workers = workers
     self.reactors = reactors
+    history = HostHistory(directory, workers: workers, reports: shared.reports)
     shared.placement.setWorkers(workers)
     shared.revocations.setWorkers(
       workers, hasPlainIDs: configuration.proxy.sessions.idStorage == .plain)
@@ -165,6 +167,7 @@ package final class Gateway: Sendable {
   /// - Parameter nowMilliseconds: The current time on the clock that the timeline uses.
   package func record(_ timeline: FailoverTimeline, nowMilliseconds: Int64) {
     guard shared.reports.record(timeline, nowMilliseconds: nowMilliseconds) else { return }
+    history.mayHaveLostWrites(in: timeline)
     shared.revocations.repeatRecent()
   }
 

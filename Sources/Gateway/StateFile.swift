@@ -40,6 +40,14 @@ struct StateFile: Sendable {
     guard rename(draft, path) == 0 else { throw Self.failure("replace", path) }
   }
 
+  /// Adds to an existing file, and returns whether that succeeded. A crash can leave a part.
+  func append(_ bytes: [UInt8]) -> Bool {
+    let descriptor = open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
+    guard descriptor >= 0 else { return false }
+    defer { close(descriptor) }
+    return Self.write(bytes, to: descriptor) && fsync(descriptor) == 0
+  }
+
   private static func write(_ bytes: [UInt8], to descriptor: CInt) -> Bool {
     var rest = bytes[...]
     while !rest.isEmpty {

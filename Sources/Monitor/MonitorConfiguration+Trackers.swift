@@ -18,6 +18,7 @@ extension MonitorConfiguration {
     settings.fastFailoverDelayMilliseconds = Int64.random(in: 0...30)
     settings.provisionalMilliseconds = timings.provisionalMilliseconds
     settings.waitMilliseconds = timings.waitMilliseconds
+    settings.savedMaster = savedMasters.first { $0.slot == nil }
     return MasterTracker(configuration: settings)
   }
 
@@ -25,6 +26,7 @@ extension MonitorConfiguration {
     var settings = FixedTracker.Configuration()
     settings.probeMilliseconds = intervals.probeMilliseconds
     settings.urgentProbeMilliseconds = timings.urgentPollMilliseconds
+    settings.savedMaster = savedMasters.first { $0.slot == nil }
     return FixedTracker(address: address, configuration: settings)
   }
 }

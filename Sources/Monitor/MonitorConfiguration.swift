@@ -96,6 +96,8 @@ package struct MonitorConfiguration: Sendable {
   package var areWritesReplicated: @Sendable () -> Bool = { false }
   /// Whether to repoint the other replicas in a failover that this monitor requested.
   package var repointsReplicas = false
+  /// The masters that the previous process last saw.
+  package var savedMasters: [SeenMaster] = []
   /// Called on the monitor's loop after each attempt to repoint a replica. Must not block.
   package var onRepointed: @Sendable (RepointingResult) -> Void = { _ in }
 

@@ -24,6 +24,7 @@ package struct StatusService: Service {
     await cancelWhenGracefulShutdown {
       await withTaskGroup(of: Void.self) { tasks in
         tasks.addTask { await daemon.certificates.watch(daemon.monitor, daemon.live) }
+        tasks.addTask { await HistoryKeeper(daemon).checkNewMasters() }
         await follow()
         tasks.cancelAll()
       }
@@ -37,6 +38,7 @@ package struct StatusService: Service {
     var announced: UInt64 = 0
     var shortage: ReplicaShortage?
     var lapse: WriteLeaseLapse?
+    var history = HistoryKeeper(daemon)
     for await _ in daemon.monitor.turns {
       // Files are checked even while nothing connects: a broken file must be known before a
       // failover.
@@ -45,6 +47,7 @@ package struct StatusService: Service {
       logReplicaShortage(status, after: &shortage)
       logWriteLeaseLapse(status, after: &lapse)
       await announce(after: &announced, waiting: waiting)
+      await history.saveIfChanged(status.seenMasters)
       let line = await statusLine(&waiting, &failing, &rounds)
       if line != last { Notify.status(line) }
       last = line
@@ -69,7 +72,7 @@ package struct StatusService: Service {
     for report in reports.all where report.timeline.number > announced {
       let now = TopologyMonitor.nowMilliseconds
       guard report.timeline.outcome != .underway, let ended = report.timeline.endedMilliseconds,
-        Self.hasStatistics(after: now - ended, waiting: waiting)
+        Self.hasStatistics(after: now - ended, waiting: waiting), !HistoryKeeper.isChecking(report)
       else { return }
       if !report.hasLostData {
         let counts = try? await daemon.gateway.statistics()

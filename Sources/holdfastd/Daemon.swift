@@ -66,6 +66,7 @@ struct Daemon {
     wiring.secrets.redisPassword?.onChange { gateway.credentialsChanged() }
     var watched = wiring.monitor
     watched.names = names
+    watched.savedMasters = gateway.history.savedMasters
     watched.repointsReplicas = settings.repointsReplicas
     watched.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     watched.commandCount = { gateway.recentCommandCount }
@@ -127,6 +128,7 @@ struct Daemon {
       events, settings, await listeners.names, clientCount: activated.connections.count)
     try await services.run()
     let kept = store.send()
+    await gateway.history.save(monitor.status.seenMasters, isFinal: true)
     events.post(
       JournalEvent(
         .stopped,

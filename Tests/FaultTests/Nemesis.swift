@@ -109,11 +109,17 @@ struct Nemesis: Sendable {
       // is killed as the new master. A thawed replica may copy what a killed master had saved, and
       // be promoted by a second failover. In both cases a report of this round must mention the
       // loss. It need not be the last one, because another failover may follow.
-      let histories = try await daemon.switches()
-        .filter { $0.number("number") ?? 0 > lastReport }.map { $0.text("history") }
+      let reports = try await daemon.switches().filter { $0.number("number") ?? 0 > lastReport }
+      let histories = reports.map { $0.text("history") }
+      // Stamps can narrow a broken history down to its lost end, whose size is then unknown.
+      let isBroken = reports.contains { report in
+        let isNarrowed: Bool =
+          report.text("history") == "behind" && report.number("possibly-lost-bytes") == nil
+        return isNarrowed || report.text("history") == "broken"
+      }
       let isOld =
         companion == .replicaKilled && histories.contains { $0 != "continued" }
-        || companion == .replicaFrozen && blow == .killed && histories.contains("broken")
+        || companion == .replicaFrozen && blow == .killed && isBroken
       return [(isOld ? start : begun - lag)...ContinuousClock.now + lag]
     }
     switch blow {

@@ -46,6 +46,23 @@ import Testing
     #expect(new.all == kept)
   }
 
+  @Test func theLastLogoutsSurviveACrashDuringAnAppend() throws {
+    let folder = try TestDirectory()
+    let directory = try StateDirectory(folder.path)
+    var expected: [PendingRevocation] = []
+    for life in 0..<3 {
+      let recent = RecentLogouts(directory, queue: queue)
+      recent.load(hasPlainIDs: false)
+      #expect(recent.all == expected)
+      for each in [logout(of: "ann\(life)"), logout(of: "bob\(life)")] {
+        recent.add(each, isExplicit: true)
+        queue.sync { expected.append(each) }
+      }
+      #expect(recent.all == expected)
+      _ = try folder.write("logouts", folder.read("logouts") + "\(Int64.max) 1 61:01:02")
+    }
+  }
+
   @Test func oldAndDamagedLinesAreSkipped() throws {
     let folder = try TestDirectory()
     let lines = ["1", "\(Int64.min)", "x", "\(Int64.max)"].map { "\($0) 1 61:01:02\n" }

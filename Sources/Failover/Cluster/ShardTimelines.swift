@@ -35,8 +35,19 @@ package struct ShardTimelines: Sendable {
   private var lastNumber: UInt64 = 0
   /// When this host asked each replica for a switchover.
   private var requests: [NodeAddress: Int64] = [:]
+  /// The masters that the previous process last saw, until their slots are served.
+  private var saved: [SeenMaster]
 
-  package init() {}
+  package init(saved: [SeenMaster] = []) { self.saved = saved }
+
+  package func seenMasters(_ tracker: ClusterTracker) -> [SeenMaster] {
+    let current: [SeenMaster] = masters.sorted { $0.key < $1.key }.compactMap { index, master in
+      guard let slot = tracker.table[index]?.slots.ranges.first?.lowerBound else { return nil }
+      return SeenMaster(
+        address: master.address, identity: master.identity, slot: slot, shard: index)
+    }
+    return saved + current
+  }
 
   package mutating func switchoverRequested(at replica: NodeAddress, nowMilliseconds now: Int64) {
     requests = requests.filter { now - $0.value <= Self.switchoverMilliseconds }
@@ -88,7 +99,9 @@ package struct ShardTimelines: Sendable {
       id: member.id, address: address, generation: view.generation,
       switchNumber: tracker.lastSwitch?.number,
       knownEpoch: Self.knownEpoch(at: address, tracker), identity: identity)
-    guard let old = masters.updateValue(new, forKey: index) else { return nil }
+    guard let old = masters.updateValue(new, forKey: index) else {
+      return compareWithSaved(new, shard: index, tracker, now)
+    }
     var timeline: FailoverTimeline
     if let change = tracker.lastSwitch, change.number != old.switchNumber {
       timeline = begin(from: old, to: new, now)
@@ -115,6 +128,28 @@ package struct ShardTimelines: Sendable {
     numbers[index] = lastNumber
     timeline.shard = index
     timeline.epoch = shard.epoch
+    return timeline
+  }
+
+  private mutating func compareWithSaved(
+    _ new: Master, shard index: Int, _ tracker: ClusterTracker, _ now: Int64
+  ) -> FailoverTimeline? {
+    func isOwn(_ master: SeenMaster) -> Bool {
+      master.slot.flatMap { tracker.view.slots[$0] } == index
+    }
+    defer { saved.removeAll(where: isOwn) }
+    // The slot of a master that is still running may have migrated here.
+    let running: [String] = tracker.view.shards.compactMap(\.runID)
+    let old: SeenMaster? =
+      saved.first { $0.identity.runID == new.identity.runID }
+      ?? saved.first { isOwn($0) && !running.contains($0.identity.runID) }
+    guard
+      var timeline = old?.report(
+        succeededBy: new.identity, at: new.address, generation: new.generation,
+        in: .atStartup(number: lastNumber + 1), now: now)
+    else { return nil }
+    (lastNumber, numbers[index]) = (timeline.number, timeline.number)
+    (timeline.shard, timeline.epoch) = (index, tracker.table[index]?.epoch)
     return timeline
   }
 

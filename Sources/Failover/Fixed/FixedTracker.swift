@@ -8,6 +8,8 @@ public struct FixedTracker: Tracker, MonitorTracker {
     public var probeMilliseconds: Int64 = 1500
     /// The probe interval while the node is unusable or writes are paused.
     public var urgentProbeMilliseconds: Int64 = 100
+    /// The master that the previous process last saw.
+    package var savedMaster: SeenMaster?
 
     /// The defaults.
     public init() {}
@@ -38,7 +40,10 @@ public struct FixedTracker: Tracker, MonitorTracker {
 
   /// The view; a fixed node has no sentinels.
   public var status: TrackerStatus {
-    TrackerStatus(view: view)
+    var status = TrackerStatus(view: view)
+    let seen: SeenMaster? = lastMaster.map { SeenMaster(address: address, identity: $0, shard: 0) }
+    status.seenMasters = [seen ?? configuration.savedMaster].compactMap { $0 }
+    return status
   }
 
   package var hold: MasterHold? { nil }
@@ -114,6 +119,12 @@ public struct FixedTracker: Tracker, MonitorTracker {
       let move = view.generation > 0 ? identity.move : nil
       if view.generation > 0 {
         beginOutage(move?.evidence ?? "Redis was restarted", &next, now, into: &actions)
+      } else if let report = configuration.savedMaster?.report(
+        succeededBy: identity, at: address, generation: 1,
+        in: timeline ?? .atStartup(number: next.failoverNumber + 1), now: now)
+      {
+        (timeline, next.failoverNumber) = (nil, report.number)
+        actions.append(.timeline(report))
       }
       addressFence.lift()
       next.generation += 1

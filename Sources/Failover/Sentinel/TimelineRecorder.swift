@@ -120,6 +120,13 @@ struct TimelineRecorder {
     guard let old = input.generation else {
       // This ends an outage that was already there at startup.
       current?.newAddress = new.address
+      guard
+        let report = input.configuration.savedMaster?.report(
+          succeededBy: new.lastIdentity, at: new.address, generation: new.number,
+          in: current ?? .atStartup(number: count + 1), now: input.now)
+      else { return }
+      (current, count) = (report, report.number)
+      close(.switched, input.now, &effects)
       return
     }
     if input.promotion != nil {

@@ -82,6 +82,8 @@ public struct TrackerConfiguration: Sendable {
   package var hostLoss: HostLossTiming?
   /// Whether replicas are also repointed in a switchover that another client has requested.
   package var repointsReplicas = false
+  /// The master that the previous process last saw.
+  package var savedMaster: SeenMaster?
   /// How long requests wait for a master.
   public var waitMilliseconds: Int64 = 15_000
   /// How long to wait for an unreachable leader, even if requests time out sooner. It may still

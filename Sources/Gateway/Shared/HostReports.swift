@@ -70,6 +70,13 @@ final class HostReports: Sendable {
     }
   }
 
+  func record(_ finding: ConfirmedWrites.Finding, failover number: UInt64) {
+    state.withLockedValue { state in
+      state.reports.record(finding, failover: number)
+      (state.hasNews, state.mustSave) = (true, true)
+    }
+  }
+
   /// Returns once all reports have been written to the file, or the write has failed.
   func flush() async {
     state.withLockedValue { $0.mustSave = true }

@@ -8,6 +8,8 @@ import Sessions
 ///
 /// Each line of the file `logouts` has a Unix time in milliseconds, `1` for an explicit logout or
 /// else `0`, and a line of a ``RevocationFile``.
+///
+/// A power cut takes the last logouts from Redis, so explicit ones are appended immediately.
 final class RecentLogouts: Sendable {
   /// Each kind has its own limit, so that a flood of one kind displaces no other.
   private enum Kind {
@@ -23,6 +25,12 @@ final class RecentLogouts: Sendable {
     let time: Int64
     let isExplicit: Bool
 
+    var line: [UInt8] {
+      var bytes = Array("\(time) \(isExplicit ? 1 : 0) ".utf8)
+      bytes += RevocationFile.line(logout.withoutIDs).line
+      return bytes
+    }
+
     var kind: Kind {
       guard isExplicit else { return .sideEffect }
       if logout.carriesOnlyMarker { return .markerOnly }
@@ -31,10 +39,16 @@ final class RecentLogouts: Sendable {
     }
   }
 
+  /// Lines are appended only to a file that is known to end with a whole line.
+  private enum FileState { case unknown, whole, failed }
+
   private struct State {
     var lists: [Kind: ArraySlice<(number: UInt64, entry: Entry)>] = [:]
     var lastNumber: UInt64 = 0
     var isDirty = false
+    /// The explicit logouts that the file lacks.
+    var unsaved: [Entry] = []
+    var fileState = FileState.unknown
 
     var entries: [Entry] {
       let all: [Entry] = lists.values.joined().sorted { $0.number < $1.number }.map { $0.entry }
@@ -81,11 +95,15 @@ final class RecentLogouts: Sendable {
     // A late retry could not tell adopted copies from the named user's later logins.
     logout.adoptingUser = []
     guard logout.isRetryable else { return }
-    let wasDirty = state.withLockedValue { state in
+    let entry = Entry(logout: logout, time: Self.now, isExplicit: isExplicit)
+    let (wasDirty, isFirstUnsaved): (Bool, Bool) = state.withLockedValue { state in
       defer { state.isDirty = true }
-      state.append(Entry(logout: logout, time: Self.now, isExplicit: isExplicit))
-      return state.isDirty
+      state.append(entry)
+      let isUrgent: Bool = isExplicit && file != nil && state.unsaved.count < Self.countMax
+      if isUrgent { state.unsaved.append(entry) }
+      return (state.isDirty, isUrgent && state.unsaved.count == 1)
     }
+    if isFirstUnsaved { queue.async { [weak self] in self?.appendUnsaved() } }
     guard !wasDirty, file != nil else { return }
     queue.asyncAfter(deadline: .now() + .seconds(Self.saveSeconds)) { [weak self] in self?.save() }
   }
@@ -106,7 +124,9 @@ final class RecentLogouts: Sendable {
   func load(hasPlainIDs: Bool) {
     guard let bytes = file?.read(bytesMax: Self.fileBytesMax), bytes.starts(with: Self.header)
     else { return }
-    for line in bytes.split(separator: UInt8(ascii: "\n")).dropFirst() {
+    let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+    // Anything after the last newline is an interrupted append.
+    for line in lines.dropFirst().dropLast() {
       let fields = line.split(separator: UInt8(ascii: " "), maxSplits: 2)
       guard fields.count == 3, let time = Int64(String(decoding: fields[0], as: UTF8.self)),
         time >= 0, var logout = RevocationFile.parse(fields[2])
@@ -117,19 +137,24 @@ final class RecentLogouts: Sendable {
     }
   }
 
+  private func appendUnsaved() {
+    let (entries, fileState): ([Entry], FileState) = state.withLockedValue { state in
+      defer { state.unsaved = [] }
+      return (state.unsaved, state.fileState)
+    }
+    guard !entries.isEmpty, fileState != .failed else { return }
+    if fileState == .unknown || file?.append(entries.flatMap(\.line)) == false { save() }
+  }
+
   /// Writes any changes. Must be called on the queue.
   func save() {
     let changed: State? = state.withLockedValue { state in
-      defer { state.isDirty = false }
+      defer { (state.isDirty, state.unsaved) = (false, []) }
       return state.isDirty ? state : nil
     }
     guard let entries = changed?.entries, let file else { return }
-    var bytes = Self.header
-    for entry in entries {
-      bytes += "\(entry.time) \(entry.isExplicit ? 1 : 0) ".utf8
-      bytes += RevocationFile.line(entry.logout.withoutIDs).line
-    }
     // ``HostRevocations`` reports an unusable directory, and the next logout tries again.
-    try? file.replace(with: [bytes])
+    let isSaved: Bool = (try? file.replace(with: [Self.header, entries.flatMap(\.line)])) != nil
+    state.withLockedValue { $0.fileState = isSaved ? .whole : .failed }
   }
 }

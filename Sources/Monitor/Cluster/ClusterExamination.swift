@@ -52,6 +52,11 @@ extension TopologyMonitor {
     return answer?.replies.first?.dictionary?[name]?.integerValue
   }
 
+  /// Returns a node's replies, or nil if it does not answer.
+  package func replies(to commands: [[String]], at address: NodeAddress) async -> [RESPValue]? {
+    try? await ask(Dialer(node: address, .operators, configuration, group), commands).replies
+  }
+
   private func ask(
     clusterNode address: NodeAddress, peers: [NodeAddress], _ permissions: [Permission],
     _ known: DeploymentFacts

@@ -9,10 +9,12 @@ struct ClusterLoop: ControlLoop {
   struct Snapshot: StatusSource {
     fileprivate let tracker: ClusterTracker
     fileprivate let availability: Availability
+    fileprivate let timelines: ShardTimelines
 
     var status: TrackerStatus {
       var status = tracker.status
       status.availability = availability
+      status.seenMasters = timelines.seenMasters(tracker)
       return status
     }
   }
@@ -31,7 +33,7 @@ struct ClusterLoop: ControlLoop {
   private let group: any EventLoopGroup
   private let inbox: Inbox
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
-  private var timelines = ShardTimelines()
+  private var timelines: ShardTimelines
   private var tracker: ClusterTracker
   private var availability = Availability()
   private var nodes: [NodeAddress: Node] = [:]
@@ -48,6 +50,7 @@ struct ClusterLoop: ControlLoop {
     self.group = group
     self.inbox = inbox
     self.onTimeline = onTimeline
+    timelines = ShardTimelines(saved: configuration.savedMasters.filter { $0.slot != nil })
     holds = MasterHolds(configuration, group)
     hostLoss = HostLossWorkers(configuration, group, inbox)
     var settings = ClusterTracker.Configuration(seeds: watch.seeds)
@@ -63,7 +66,9 @@ struct ClusterLoop: ControlLoop {
     availability.update(tracker.overallView, nowMilliseconds: TopologyMonitor.nowMilliseconds)
   }
 
-  var snapshot: Snapshot { Snapshot(tracker: tracker, availability: availability) }
+  var snapshot: Snapshot {
+    Snapshot(tracker: tracker, availability: availability, timelines: timelines)
+  }
   var isFailingOver: Bool { false }
   var tickMilliseconds: Int64 { tracker.tickMilliseconds }
 

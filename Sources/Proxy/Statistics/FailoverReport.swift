@@ -13,6 +13,18 @@ public struct FailoverReport: Sendable, Equatable {
   public var timeline: FailoverTimeline
   /// The effects on the requests of all workers.
   public var figures: FailoverFigures
+  /// The result of the check that `needsDataCheck` asks for.
+  package var finding: ConfirmedWrites.Finding?
+
+  /// The timeline's history, corrected by ``finding``.
+  private var history: FailoverTimeline.History {
+    switch finding {
+    case .tailLost: .behind
+    case .kept where timeline.history == .broken: .restarted
+    case .unverifiable where timeline.history == .broken: .unknown
+    case .kept, .unverifiable, .inconclusive, nil: timeline.history
+    }
+  }
 
   /// The steps that happened, with their time in milliseconds since the first sign.
   public var steps: [(name: String, milliseconds: Int64)] {
@@ -37,10 +49,11 @@ public struct FailoverReport: Sendable, Equatable {
   var isLossy: Bool { hasSwitched && timeline.history != .continued }
 
   /// Whether data is known to be lost: the new master has none of the old one's data, or the master
-  /// restarted from an older snapshot.
+  /// restarted from older files.
   package var hasLostData: Bool {
     hasSwitched
-      && (timeline.history == .broken || timeline.kind == .restart && timeline.history == .behind)
+      && (history == .broken || finding == .tailLost
+        || timeline.kind == .restart && history == .behind)
   }
 
   /// Its total duration; nil until it has ended.
@@ -81,6 +94,24 @@ public struct FailoverReport: Sendable, Equatable {
   }
 
   private var loss: String {
+    switch finding {
+    case .kept(uncheckedCount: 0):
+      "the master has every write that replicas had confirmed to this host"
+    case .kept(let count?):
+      "the master has the writes that replicas had confirmed to this host, except that the last "
+        + "\(count) could not be checked"
+    case .kept(nil):
+      "the master has this host's writes until shortly before holdfastd ended abruptly: "
+        + "the last ones may be lost"
+    case .tailLost: "the master has the earlier data, but the last acknowledged writes are lost"
+    case .unverifiable where timeline.history == .broken:
+      "data loss is unknown because the new master may have loaded an append-only file, which has "
+        + "no replication history"
+    case .unverifiable, .inconclusive, nil: lossByHistory
+    }
+  }
+
+  private var lossByHistory: String {
     switch timeline.history {
     case .continued where figures.possiblyLost.count == 0:
       "no acknowledged write is known to be lost" + (timeline.kind == .crash ? crashCaveat : "")
@@ -128,7 +159,7 @@ public struct FailoverReport: Sendable, Equatable {
       ("resent", .count(figures.resent)), ("uncertain", .count(figures.uncertain)),
       ("nomaster", .count(figures.noMaster)), ("overloaded", .count(figures.overloaded)),
       ("unreplicated", .count(figures.unreplicated)), ("closed", .count(figures.closedBlocked)),
-      ("history", .text(timeline.history.rawValue)), ("loss", .text(loss)),
+      ("history", .text(history.rawValue)), ("loss", .text(loss)),
       ("possibly-lost-bytes", timeline.possiblyLostBytes.map { .integer($0) } ?? .null),
       ("possibly-lost-writes", .count(figures.possiblyLost.count)),
       ("possibly-lost", .array(figures.possiblyLost.list.map { .text($0) })),
@@ -138,7 +169,21 @@ public struct FailoverReport: Sendable, Equatable {
         ("resolved", .count(figures.resolved)), ("unresolved", .count(figures.unresolved)),
       ]
     }
+    if case .kept(let count?) = finding { fields.append(("unchecked-writes", .count(count))) }
     return .fields(fields)
+  }
+}
+
+extension FailoverTimeline {
+  /// Whether replication IDs leave open what the new master has, so that stamps are looked up.
+  package var needsDataCheck: Bool {
+    // Within a generation, a later write can overwrite a lost stamp.
+    guard kind != .outage, !isMove, let newGeneration, newGeneration != oldGeneration else {
+      return false
+    }
+    // This host's stamps must not hide a known loss of other hosts' writes.
+    guard possiblyLostBytes ?? 0 == 0 else { return false }
+    return history == .unknown || history == .restarted || history == .broken && kind != .restart
   }
 }
 
@@ -240,6 +285,11 @@ public struct FailoverReports: Sendable {
       }
       if all.count > Self.reportsMax { forget(all.removeFirst()) }
     }
+  }
+
+  package mutating func record(_ finding: ConfirmedWrites.Finding, failover number: UInt64) {
+    guard let index = all.lastIndex(where: { $0.timeline.number == number }) else { return }
+    all[index].finding = finding
   }
 
   /// How long a finished failover still affects requests, through held replies and ongoing waits.

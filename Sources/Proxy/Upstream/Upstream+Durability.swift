@@ -242,6 +242,7 @@ extension Upstream {
     releaseBudget(of: item)
     if item.isTimed { recordLatency(due, replyType: item.reply.first) }
     guard let client else { return }
+    if case .release = verdict { ledger.released(item, at: now) }
     switch (item.facts.purpose, verdict) {
     case (_, .hold): assertionFailure("every hold has an end")
     case (.wait, _):

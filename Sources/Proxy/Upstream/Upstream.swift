@@ -57,6 +57,7 @@ final class Upstream: WorkerComponent {
   var waiters = WaitLists()
   var held: HeldReplies
   var stampState = Stamps.State()
+  var ledger = WriteLedger()
   var attempts: [ClientID: ClientAttempts] = [:]
   var primed = PrimedState()
   var scriptLoads = ScriptLoads()

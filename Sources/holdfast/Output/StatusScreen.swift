@@ -323,6 +323,10 @@ struct StatusScreen {
   /// The number of acknowledged writes that were lost, or what is known about it.
   private static func loss(_ failover: Fields) -> String {
     let count = failover.number("possibly-lost-writes")
+    if !failover.isNull("unchecked-writes") {
+      let unchecked: Int64 = count + failover.number("unchecked-writes")
+      return unchecked == 0 ? "0 known" : "up to \(unchecked)"
+    }
     return switch failover.text("history") {
     // A crashed master may have acknowledged writes that no replica had.
     case "continued": failover.text("kind") == "crash" ? "\(count) known" : "\(count)"

@@ -148,6 +148,10 @@ extension TrackerStatus {
       .compactMap { $0.report?.downAfterMilliseconds }.max()
     awaited = Diagnosis(input).awaited
     outageCause = OutageCause(input)
+    let seen: SeenMaster? = input.generation.map {
+      SeenMaster(address: $0.address, identity: $0.lastIdentity, shard: 0)
+    }
+    seenMasters = [seen ?? input.configuration.savedMaster].compactMap { $0 }
     risk =
       set.reachable.isEmpty ? "no sentinel is reachable" : set.shortage(votes) ?? lists.shortage
     givesUpMilliseconds = publisher.givesUpAt(input)

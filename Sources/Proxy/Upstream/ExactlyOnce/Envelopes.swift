@@ -149,6 +149,7 @@ struct Envelopes: UpstreamComponent {
       .issue(for: link.slot, after: wire.stampCount)
     wire.stampCount += 1
     stamp?.sender = (runID, clientID)
+    stamp?.origin = upstream.ledger.origin(link: link.slot, at: now)
     return stamp
   }
 

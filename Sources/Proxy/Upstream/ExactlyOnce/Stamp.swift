@@ -18,6 +18,7 @@ final class Stamp {
   var sender: (runID: String, clientID: Int64)?
   /// False if the writes may have run without the stamp.
   var isTrusted = true
+  var origin = WriteLedger.Origin()
   private(set) lazy var lookups = Lookups(database: database)
 
   init(key: StampSet, database: Int, writer: String, counter: String, number: Int64) {
@@ -42,7 +43,7 @@ final class Stamp {
 }
 
 extension RESPValue {
-  fileprivate var score: Double? {
+  var score: Double? {
     if case .double(let score) = self { score } else { text.flatMap { Double($0) } }
   }
 }

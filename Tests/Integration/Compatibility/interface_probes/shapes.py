@@ -10,11 +10,12 @@ NULLABLE = {
     "integer": {"behind-bytes", "duration-ms", "epoch", "fails-in-ms", "fenced-ms", "master-ms", "max-us",
                 "oldest-wait-ms", "p50-us", "p99-us", "p99.9-us", "possibly-lost-bytes", "refusals", "refuses-ms",
                 "state-ms", "unanswered-ms", "verified-ms"},
-    "text": {"awaited", "failure", "fence", "master", "new", "old", "refuses", "risk", "run-id", "sees-it"},
+    "text": {"awaited", "failure", "fence", "master", "new", "old", "outage-advice", "refuses", "risk", "run-id",
+             "sees-it"},
 }
-# Failover steps that are reported only if the daemon happened to observe them.
+# Failover steps and counts that are reported only if the daemon happened to observe them.
 OPTIONAL = {"confirmed-ms", "cut-over-ms", "doubted-ms", "ended-ms", "fenced-ms", "hastened-ms", "odown-ms",
-            "promotion-seen-ms", "selected-ms"}
+            "promotion-seen-ms", "selected-ms", "unchecked-writes"}
 # Containers whose content depends on timing. The fields of events are a subject of their own.
 OPAQUE = {"fields", "names", "possibly-lost", "troubles"}
 
