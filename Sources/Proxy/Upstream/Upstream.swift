@@ -169,8 +169,7 @@ final class Upstream: WorkerComponent {
 
   /// Continues the requests that no longer have a reason to wait.
   func resumeRequests() {
-    retries.resolveAttempts()
-    heldPops.resolve()
+    resolveLostAttempts()
     wakeMasterWaiters()
     for link in pool.all where link.isReady { retries.resendDue(link) }
     delegate?.availabilityChanged()
@@ -266,8 +265,7 @@ final class Upstream: WorkerComponent {
   /// Times out, opens and reauthenticates connections.
   func tickConnections() {
     stamps.repeatLookups()
-    retries.resolveAttempts()
-    heldPops.resolve()
+    resolveLostAttempts()
     for link in pool.all {
       checkTimeouts(link)
       stamps.maintain(on: link)

@@ -5,6 +5,12 @@ import RESP
 
 // Held replies that a new master may replace or keep.
 extension Upstream {
+  /// Decides about each write and pop whose lookup has been answered, and starts the other lookups.
+  func resolveLostAttempts() {
+    retries.resolveAttempts()
+    heldPops.resolve()
+  }
+
   /// Whether a reply may depend on a write that can still be discarded and run again.
   func followsHeldWrite(_ client: Client, on link: Link) -> Bool {
     link.wire != nil && link.isShared && client.durability.isReplicated
