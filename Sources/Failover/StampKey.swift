@@ -6,6 +6,8 @@ package enum StampKey {
   package static let name = "holdfast:stamps"
   /// The Lua equivalent of ``matches(_:)``, as an expression about the variable `k`.
   package static let luaCondition = "k=='\(name)' or k:find('^\(name):{[^}]+}$')"
+  /// The TTL that each write renews. The guard derives the time of a node's last write from it.
+  package static let lifetimeMilliseconds: Int64 = 600_000
 
   private static let beforeTag = Array("\(name):{".utf8)
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// The end of a shard's history, as far as replicas have confirmed it to this host.
@@ -34,7 +35,7 @@ package struct ConfirmedWrites: Sendable, Equatable {
   /// Workers read the clock only once per iteration.
   private static let clockMarginMilliseconds: Int64 = 1000
   /// Allows for the clocks of the other hosts, which prune the stamps.
-  private static let freshMilliseconds: Int64 = StampSet.lifetimeMilliseconds * 9 / 10
+  private static let freshMilliseconds: Int64 = StampKey.lifetimeMilliseconds * 9 / 10
 
   package var marks: [Mark]
   /// The confirmed writes that no mark covers; nil if the daemon may have confirmed more.

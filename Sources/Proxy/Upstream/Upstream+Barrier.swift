@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import DequeModule
 import Failover
 
 // Running the rounds that confirm writes and renew the write lease.
@@ -57,6 +58,8 @@ extension Upstream {
 
   func startRound(for count: Int, upcoming: ReplyFacts?, on link: Link) {
     guard link.isReady, view.isServing else { return }
+    // The repeated rounds on a master that is cut off must not make its disk look newer.
+    if held.barrier.isPrompt, upcoming != nil || !held.items.isEmpty { stamps.markTime(on: link) }
     let commands = held.ask(for: count, upcoming: upcoming, on: link.id, view, at: now)
     for (index, command) in commands.enumerated() {
       let kind: EntryKind = index == commands.count - 1 ? .barrier : .barrierMark

@@ -103,6 +103,7 @@ struct Envelopes: UpstreamComponent {
 
   func role(of command: RequestArguments, in entry: InFlightEntry) -> EnvelopePlan.Role {
     if entry.kind == .barrier || entry.kind == .barrierMark { return .mayFollow }
+    if entry.kind == .stamp, entry.position == Stamps.timeMarkPosition { return .mayFollow }
     // A module's command may block, or behave differently in a transaction.
     guard entry.kind != .stamp, let index = table.find(command),
       case .pass = table.facts(index).route

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// Issues one worker's stamps for one database of one master.
@@ -24,7 +25,7 @@ struct StampRegistry {
 
     /// Also fails if Redis refuses a command that stamps need later.
     var registration: [[UInt8]] {
-      let oldest = number - StampSet.lifetimeMilliseconds * 1000
+      let oldest = number - StampKey.lifetimeMilliseconds * 1000
       return [
         .command(["MULTI"]), .command(["ZREMRANGEBYSCORE", key.name, "-inf", "\(oldest)"]),
         key.add(id, score: number), key.refresh, check,
@@ -38,7 +39,7 @@ struct StampRegistry {
     case check(Writer)
   }
 
-  private static let rotationMilliseconds = StampSet.lifetimeMilliseconds / 5
+  private static let rotationMilliseconds = StampKey.lifetimeMilliseconds / 5
   private static let busyCheckMilliseconds: Int64 = 100
   private static let idleCheckMilliseconds: Int64 = 5000
   private static let countersMax = 512
@@ -54,6 +55,7 @@ struct StampRegistry {
   init(database: Int) { self.database = database }
 
   var hasWriter: Bool { current != nil }
+  var key: StampSet? { current?.key }
 
   func dueTask(at now: Int64) -> Task? {
     if now >= registerAt { return .register }

@@ -4,8 +4,6 @@ import RESP
 
 /// The sorted set that holds the stamps of a database or of a cluster's shard.
 struct StampSet: Equatable {
-  static let lifetimeMilliseconds: Int64 = 600_000
-
   /// A cluster rejects a transaction that names two slots, but not a script with an undeclared key.
   /// Redis caches one slot per connection, so the script follows all commands for other slots, and
   /// `PING` clears that cache. Redis 7.4 would otherwise miss the key while its slot is migrating.
@@ -25,7 +23,7 @@ struct StampSet: Equatable {
   /// - Parameter slot: One of the shard's slots; nil without a cluster.
   init(slot: HashSlot?) {
     name = slot.map { StampKey.name(tag: $0.tag) } ?? StampKey.name
-    refresh = .command(["PEXPIRE", name, "\(Self.lifetimeMilliseconds)"])
+    refresh = .command(["PEXPIRE", name, "\(StampKey.lifetimeMilliseconds)"])
     silentWrite = .command(["CLIENT", "REPLY", "SKIP"]) + refresh
     let arguments = slot == nil ? ["ZADD", name] : ["EVAL", Self.script, "0", name]
     addition.writeArrayHeader(arguments.count + 2)

@@ -15,7 +15,8 @@ struct Stamps: UpstreamComponent {
     fileprivate var isRefusalLogged = false
     /// By the position of their entries.
     fileprivate var requests: [UInt64: Request] = [:]
-    fileprivate var lastPosition: UInt64 = 0
+    fileprivate var lastPosition = Stamps.timeMarkPosition
+    fileprivate var timeMarkedAt = Int64.min / 2
 
     /// False if Redis has refused every registration, as it does before version 7.0.
     var isSupported: Bool { hasRegistered || !isRefusalLogged }
@@ -42,7 +43,23 @@ struct Stamps: UpstreamComponent {
     var redirect: Redirect? { error.flatMap { Redirect([UInt8].error($0)) } }
   }
 
+  /// No request has this position, so the reply is ignored.
+  static let timeMarkPosition: UInt64 = 0
+  private static let timeMarkIntervalMilliseconds: Int64 = 10
+
   let upstream: Upstream
+
+  /// Renews the key's TTL behind the writes that await replicas. Session commands and blocking pops
+  /// have no stamp, and the guard finds the newest disk by that TTL.
+  func markTime(on link: Link) {
+    guard now - upstream.stampState.timeMarkedAt >= Self.timeMarkIntervalMilliseconds,
+      let key = upstream.stampState.registries[link.prepared.database]?.key
+    else { return }
+    upstream.stampState.timeMarkedAt = now
+    key.refresh.withUnsafeBytes {
+      upstream.enqueue($0, .nobody, Self.timeMarkPosition, .stamp, on: link)
+    }
+  }
 
   /// Keeps a writer registered in the link's database.
   func maintain(on link: Link) {
