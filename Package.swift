@@ -174,7 +174,7 @@ let package = Package(
     // `holdfast guard`: hooks for starting and stopping a Redis node.
     .target(
       name: "ServerGuard",
-      dependencies: ["Failover", "Monitor", "RESP", "Settings", "Setup"] + nio,
+      dependencies: ["Failover", "Monitor", "Platform", "RESP", "Settings", "Setup", nioTLS] + nio,
       swiftSettings: strict),
     .executableTarget(
       name: "holdfast",

@@ -9,13 +9,13 @@ import Settings
 struct NodeFile: Sendable {
   private static let bytesMax = 16 << 20
   private static let filesMax = 256
-  private static let defaultTitle = "{title} {listen-addr} {server-mode}"
 
   let path: String
   /// The arguments of each directive's last occurrence.
   private var directives: [String: [String]] = [:]
   private var directory = "."
-  private var fileCount = 0
+  /// This file and those that it includes.
+  private(set) var paths: [String] = []
 
   init(path: String) throws {
     self.path = path
@@ -29,7 +29,39 @@ struct NodeFile: Sendable {
 
   var isCluster: Bool { self["cluster-enabled"]?.lowercased() == "yes" }
 
-  var isReplica: Bool { directives["replicaof"]?.last.flatMap { Int($0) } != nil }
+  /// The address in `replicaof`.
+  var master: NodeAddress? {
+    guard let host = self["replicaof"],
+      let port = directives["replicaof"]?.last.flatMap({ UInt16($0) })
+    else { return nil }
+    return NodeAddress(host: host, port: Int(port))
+  }
+
+  var isReplica: Bool { master != nil }
+
+  func follows(_ address: NodeAddress) -> Bool {
+    guard let master, master.port == address.port else { return false }
+    return master == address || Self.resolve(master.host) == Self.resolve(address.host) ?? ""
+  }
+
+  var wasGuarded: Bool { self[GuardMark.parameter]?.contains(GuardMark.prefix) == true }
+
+  var ports: [(number: Int, usesTLS: Bool)] {
+    [(self["port"] ?? "6379", false), (self["tls-port"] ?? "0", true)]
+      .map { (Int(UInt16($0) ?? 0), $1) }.filter { $0.number > 0 }
+  }
+
+  var port: Int { ports.first?.number ?? 0 }
+
+  /// The addresses in `bind`. Redis starts without an optional one.
+  var boundHosts: [(host: String, isOptional: Bool)] {
+    (directives["bind"] ?? ["*", "-::*"]).map { word in
+      let host = String(word.drop { $0 == "-" })
+      return (["*": "0.0.0.0", "::*": "::"][host] ?? host, word.hasPrefix("-"))
+    }
+  }
+
+  var isAppendOnly: Bool { self["appendonly"]?.lowercased() == "yes" }
 
   /// Redis saves snapshots unless `save ""` turns them off.
   var savesSnapshots: Bool { directives["save"] != [""] }
@@ -44,14 +76,13 @@ struct NodeFile: Sendable {
     let announcedPort = self["replica-announce-port"].flatMap { Int($0) }.flatMap {
       $0 > 0 ? $0 : nil
     }
-    let isListening = [self["port"] ?? "6379", self["tls-port"]].contains("\(address.port)")
+    let isListening = ports.contains { $0.number == address.port }
     let isAnnounced = announcedPort.map { $0 == address.port } ?? isListening
     if isAnnounced, self["replica-announce-ip"] == address.host { return true }
     guard isListening || isAnnounced, let ip = Self.resolve(address.host) else { return false }
     if isAnnounced, self["replica-announce-ip"].flatMap(Self.resolve) == ip { return true }
-    let bound = (directives["bind"] ?? ["*"]).map { String($0.drop { $0 == "-" }) }
-    return bound.contains {
-      ["*", "0.0.0.0", "::", "::*"].contains($0) ? Self.isLocal(ip) : Self.resolve($0) == ip
+    return boundHosts.map(\.host).contains {
+      ["0.0.0.0", "::"].contains($0) ? Self.isLocal(ip) : Self.resolve($0) == ip
     }
   }
 
@@ -65,71 +96,13 @@ struct NodeFile: Sendable {
     try? SocketAddress.makeAddressResolvingHost(host, port: 0).ipAddress
   }
 
-  /// Appends a directive, which overrides earlier ones. `CONFIG REWRITE` removes duplicates.
-  func appendReplicaOf(_ master: NodeAddress) throws {
-    guard master.host.allSatisfy({ $0.isLetter || $0.isNumber || ".:-_%".contains($0) }) else {
-      throw GuardError("The sentinels name a master with the invalid address \(master).")
-    }
-    try write("\nreplicaof \(master.host) \(master.port)\n", at: nil, adding: "replicaof")
-  }
-
-  /// Turns each `replicaof` into a comment. After an appended `replicaof no one`, Redis would still
-  /// try to connect.
-  func removeReplicaOf() throws {
-    for line in try Self.bytes(of: path).split(separator: UInt8(ascii: "\n")) {
-      let name = String(decoding: line, as: UTF8.self).split(whereSeparator: \.isWhitespace).first
-      guard ["replicaof", "slaveof"].contains(name?.lowercased()) else { continue }
-      try write(
-        "#" + String(repeating: " ", count: line.count - 1), at: line.startIndex,
-        adding: "the master role")
-    }
-    guard try NodeFile(path: path).isReplica else { return }
-    throw GuardError(
-      "The sentinels name this node as the master. Remove replicaof from the files that \(path) includes."
-    )
-  }
-
-  /// Sets or renews the ``GuardMark``.
-  func mark(at unixSeconds: UInt32) throws {
-    let mark = GuardMark.text(at: unixSeconds)
-    let title = self[GuardMark.parameter] ?? Self.defaultTitle
-    let bytes = try Self.bytes(of: path)
-    if title.contains(GuardMark.prefix), let old = bytes.ranges(of: GuardMark.prefix.utf8).last,
-      bytes[old.upperBound...].prefix(GuardMark.digitCount).count(where: { isdigit(CInt($0)) != 0 })
-        == GuardMark.digitCount
-    {
-      return try write(mark, at: old.lowerBound, adding: GuardMark.parameter)
-    }
-    let escaped = title.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
-      .replacing("\n", with: "\\n")
-    try write(
-      "\n\(GuardMark.parameter) \"\(escaped) \(mark)\"\n", at: nil, adding: GuardMark.parameter)
-  }
-
-  /// - Parameter offset: Where to overwrite the file; nil to append.
-  private func write(_ text: String, at offset: Int?, adding directive: String) throws {
-    func failure(_ code: Int32) -> GuardError {
-      GuardError("Cannot add \(directive) to \(path): \(String(cString: strerror(code))).")
-    }
-    let descriptor = open(path, O_WRONLY | O_CLOEXEC | (offset == nil ? O_APPEND : 0))
-    guard descriptor >= 0 else { throw failure(errno) }
-    defer { close(descriptor) }
-    let size = lseek(descriptor, 0, SEEK_END)
-    let count = pwrite(descriptor, text, text.utf8.count, offset ?? size)
-    guard count != text.utf8.count else { return }
-    let error = failure(count < 0 ? errno : ENOSPC)
-    // Redis would reject half a line.
-    _ = ftruncate(descriptor, size)
-    throw error
-  }
-
   static func lines(of path: String) throws -> [Substring] {
     try bytes(of: path).split(separator: UInt8(ascii: "\n")).map {
       Substring(decoding: $0, as: UTF8.self)
     }
   }
 
-  private static func bytes(of path: String) throws -> [UInt8] {
+  static func bytes(of path: String) throws -> [UInt8] {
     do throws(Files.Failure) {
       return try Files.read(path, bytesMax: bytesMax).bytes
     } catch {
@@ -138,8 +111,8 @@ struct NodeFile: Sendable {
   }
 
   private mutating func include(_ file: String) throws {
-    fileCount += 1
-    guard fileCount <= Self.filesMax else {
+    paths.append(file)
+    guard paths.count <= Self.filesMax else {
       throw GuardError("\(path) includes more than \(Self.filesMax) files. Check it for a cycle.")
     }
     for line in try Self.lines(of: file) where line.first != "#" {

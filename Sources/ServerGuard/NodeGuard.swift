@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Glibc
+import Failover
 import Settings
 import Setup
 
@@ -13,16 +13,20 @@ struct GuardError: Error, CustomStringConvertible {
 enum Attempt {
   case done(String)
   case waiting(String)
+  /// The attempt has only collected facts for the next one.
+  case again
 }
 
 /// The guard's steps on one topology.
 protocol GuardedTopology: Sendable {
-  func prepareStart() async throws -> Attempt
+  /// - Parameter location: Where to read the time marks of running nodes.
+  func situation(_ disk: DiskState, markAt location: MarkLocation?) async throws -> StartSituation
+  func promote(_ replica: NodeAddress, replacing master: NodeAddress) async throws
   /// Throws if further attempts would not help.
   func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt
 }
 
-/// Keeps a Redis node from stopping as a master, and from returning as one with older data.
+/// Keeps a Redis node from stopping as a master, and from starting ahead of newer data.
 package struct NodeGuard: Sendable {
   /// The node's file or Holdfast's settings cannot be used.
   package struct ConfigurationError: Error, CustomStringConvertible {
@@ -37,10 +41,10 @@ package struct NodeGuard: Sendable {
   private static let retryInterval = Duration.milliseconds(250)
   private static let reminderInterval = Duration.seconds(30)
 
-  private let node: NodeFile
-  /// A failure is reported late, so that the override works with invalid settings too.
-  private let topology: Result<any GuardedTopology, ConfigurationError>
-  private let log: @Sendable (String) -> Void
+  let node: NodeFile
+  let log: @Sendable (String) -> Void
+  private let settingsFile: String?
+  private let environment: [String: String]
 
   package init(
     nodeFile: String, settingsFile: String?, _ environment: [String: String],
@@ -48,13 +52,15 @@ package struct NodeGuard: Sendable {
   ) throws {
     let node = try Result { try NodeFile(path: nodeFile) }.mapError(ConfigurationError.init).get()
     (self.node, self.log) = (node, log)
-    topology = Result { try Self.topology(of: node, settingsFile, environment) }
-      .mapError(ConfigurationError.init)
+    (self.settingsFile, self.environment) = (settingsFile, environment)
   }
 
-  private static func topology(
-    of node: NodeFile, _ settingsFile: String?, _ environment: [String: String]
-  ) throws -> any GuardedTopology {
+  /// Reads the settings and their password files. Throws a ``ConfigurationError``.
+  func topology(of node: NodeFile) throws -> any GuardedTopology {
+    try Result { try readTopology(of: node) }.mapError(ConfigurationError.init).get()
+  }
+
+  private func readTopology(of node: NodeFile) throws -> any GuardedTopology {
     let settings = try Settings.load(file: settingsFile, environment: environment, flags: [])
     let (redis, sentinel) = (settings.redis, settings.sentinel)
     guard redis.address == nil else {
@@ -65,7 +71,9 @@ package struct NodeGuard: Sendable {
         "Only one of \(node.path) and Holdfast's configuration is for a cluster. Check --config.")
     }
     let login = try ServerAccess.login(redis.username, redis.passwordFile, "redis.passwordFile")
-    let nodes = Servers(try ServerAccess.probe(login, redis.tls, redis.addressMap))
+    let nodes = Servers(
+      try ServerAccess.probe(login, redis.tls, redis.addressMap),
+      beacons: try ServerAccess.probe(nil, redis.tls, redis.addressMap))
     if node.isCluster {
       return ClusterGuard(
         file: node, seeds: settings.cluster.addresses, usesTLS: redis.tls.enabled, nodes: nodes)
@@ -81,31 +89,18 @@ package struct NodeGuard: Sendable {
     }
   }
 
-  /// Returns when the node may start. Only the override bounds the wait, because no amount of
-  /// silence proves that a replica has lost its data.
-  package func beforeStart() async throws -> String {
-    let overridePath = node.inDataDirectory(Self.overrideName)
-    let advice = "To start anyway, which can lose writes, create \(overridePath)."
-    let outcome = try await repeating(until: nil, reminder: advice) {
-      if unlink(overridePath) == 0 {
-        return .done("Skipping the checks once, because \(overridePath) existed.")
-      }
-      let unlinkError = errno
-      if access(overridePath, F_OK) == 0, unlinkError != ENOENT {
-        return .waiting("cannot remove \(overridePath): \(String(cString: strerror(unlinkError)))")
-      }
-      return try await topology.get().prepareStart()
-    }
-    do {
-      try node.mark(at: UInt32(clamping: time(nil)))
-    } catch {
-      log("\(error) Unless the file is writable, doctor lists this node as unguarded.")
-    }
-    return outcome
+  /// Returns when the node may start.
+  ///
+  /// - Parameter silenceLimit: How long to wait for a silent node, if the others should have every
+  ///   acknowledged write; nil for no limit.
+  package func beforeStart(silenceLimit: Duration?) async throws -> String {
+    let start = NodeStart(self, silenceLimit: silenceLimit)
+    return try await repeating(until: nil, reminder: { start.advice }, start.attempt)
   }
 
   package func beforeStop(timeout: Duration) async throws -> String {
-    let (topology, deadline) = (try topology.get(), ContinuousClock.now + timeout)
+    defer { DataFiles(of: node).recordStop() }
+    let (topology, deadline) = (try topology(of: node), ContinuousClock.now + timeout)
     do {
       return try await repeating(until: deadline, reminder: nil) {
         try await topology.handOver(until: deadline)
@@ -116,7 +111,7 @@ package struct NodeGuard: Sendable {
   }
 
   private func repeating(
-    until deadline: ContinuousClock.Instant?, reminder: String?,
+    until deadline: ContinuousClock.Instant?, reminder: (() -> String)?,
     _ attempt: () async throws -> Attempt
   ) async throws -> String {
     var logged: Set<String> = []
@@ -124,12 +119,13 @@ package struct NodeGuard: Sendable {
     while true {
       switch try await attempt() {
       case .done(let message): return message
+      case .again: try await Task.sleep(for: Servers.pollInterval)
       case .waiting(let reason):
         if let deadline, .now >= deadline { throw GuardError(reason) }
         let isReminderDue = remindedAt.duration(to: .now) >= Self.reminderInterval
         if isReminderDue { (logged, remindedAt) = ([], .now) }
         if logged.insert(reason).inserted { log("Waiting: \(reason).") }
-        if isReminderDue, let reminder { log(reminder) }
+        if isReminderDue, let reminder { log(reminder()) }
         try await Task.sleep(for: Self.retryInterval)
       }
     }

@@ -4,14 +4,25 @@ import Failover
 /// What a node says about its role and its data.
 struct NodeReport: Sendable {
   var identity: NodeIdentity
-  /// Whether it has replicated since it started, and so may have writes that are on no disk.
+  /// Whether it has sent or received a replication stream since it started.
   var hasReplicated: Bool
+  /// Whether it is a replica that has synchronized, and so may have writes that are on no disk.
+  var hasBeenLinked = false
   var linkDownTime = Duration.zero
-  /// Whether it has keys or is loading them. It is checked only for an empty master.
-  var hasData = false
+  /// A time in which it has certainly received no write; nil if unknown.
+  var timeSinceContact: Duration?
 
-  /// Whether this replica could lose writes by copying its returning master.
-  func mayBeAhead(isMasterEmpty: Bool) -> Bool { hasReplicated || isMasterEmpty && hasData }
+  // Only a starting guard reads the rest.
+
+  var isLoading = false
+  /// Whether it has keys or is loading them.
+  var hasData = false
+  /// Whether it was started to replace the master, and has not synchronized since.
+  var isSuccessor = false
+  /// See ``WriteHistory``.
+  var timeMark: Int64?
+
+  var isServing: Bool { identity.isMaster && !isLoading }
 }
 
 /// The answers of several servers to one query.
@@ -28,21 +39,6 @@ struct Answers<Value: Sendable>: Sendable {
       return "\(address) rejects the username or passwordFile of --config (\(failure.reason))"
     }
     return "\(address) does not answer (\(failure.reason))"
-  }
-}
-
-extension Answers<NodeReport> {
-  /// Why a master must not return to these replicas. Nil after a cold start, in which no replica
-  /// has more than its own disk held, unless the master has lost its data.
-  func whyMasterMustWait(for replicas: [NodeAddress], isEmpty: Bool) -> String? {
-    if let replica = replicas.first(where: { self[$0]?.mayBeAhead(isMasterEmpty: isEmpty) == true })
-    {
-      let master = isEmpty ? "this empty master" : "this master"
-      return "replica \(replica) may have newer data, and no failover has replaced \(master) yet"
-    }
-    return replicas.first { self[$0] == nil }.map {
-      "replica \(silence(of: $0)), and may have newer data"
-    }
   }
 }
 

@@ -20,16 +20,13 @@ struct Servers: Sendable {
       // A link that was never up shows -1 or, before Redis 6.2.2, the seconds since 1970.
       let down = number("master_link_down_since_seconds") ?? 0
       let wasNeverLinked = down < 0 || down > 1_000_000_000
+      let hasBeenLinked = !identity.isMaster && !wasNeverLinked
       return NodeReport(
         identity: identity, hasReplicated: !wasNeverLinked || number("repl_backlog_histlen") != 0,
-        linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down))
-    }
-
-    /// Loading is checked first, so that a load that ends between the replies is not missed.
-    fileprivate func hasData() async throws -> Bool {
-      let replies = try await ask([["INFO", "persistence"], ["INFO", "keyspace"]])
-      return replies.first?.infoField("loading") != "0"
-        || replies.last?.text?.contains("keys=") != false
+        hasBeenLinked: hasBeenLinked,
+        linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down),
+        timeSinceContact: hasBeenLinked
+          ? .seconds(max(down, number("master_last_io_seconds_ago") ?? 0)) : nil)
     }
 
     /// Throws a ``GuardError`` unless the command succeeds.
@@ -45,7 +42,7 @@ struct Servers: Sendable {
       throw GuardError("\(name) failed on \(address): \(reason)")
     }
 
-    private func ask(_ commands: [[String]]) async throws(ServerProbe.Failure) -> [RESPValue] {
+    func ask(_ commands: [[String]]) async throws(ServerProbe.Failure) -> [RESPValue] {
       try await transfer.ask(
         commands.map { $0.map { Array($0.utf8) } }, timeoutMilliseconds: timeoutMilliseconds)
     }
@@ -58,9 +55,12 @@ struct Servers: Sendable {
   private static let countMax = 256
 
   private(set) var probe: ServerProbe
+  /// Connects without a login.
+  private(set) var beacons: ServerProbe?
 
-  init(_ probe: ServerProbe) {
-    self.probe = probe
+  init(_ probe: ServerProbe, beacons: ServerProbe? = nil) {
+    (self.probe, self.beacons) = (probe, beacons)
+    self.beacons?.timeoutMilliseconds = Self.timeoutMilliseconds
     self.probe.timeoutMilliseconds = Self.timeoutMilliseconds
   }
 
@@ -76,17 +76,11 @@ struct Servers: Sendable {
     await each(addresses) { try await open($0) }
   }
 
-  func reports(of addresses: [NodeAddress], checkingData: Bool = false) async -> Answers<NodeReport>
-  {
-    await each(addresses) { address in
-      let connection = try await open(address)
-      var report = try await connection.report()
-      if checkingData { report.hasData = try await connection.hasData() }
-      return report
-    }
+  func reports(of addresses: [NodeAddress]) async -> Answers<NodeReport> {
+    await each(addresses) { try await open($0).report() }
   }
 
-  private func open(_ address: NodeAddress) async throws(ServerProbe.Failure) -> Connection {
+  func open(_ address: NodeAddress) async throws(ServerProbe.Failure) -> Connection {
     Connection(address: address, transfer: try await probe.beginTransfer(with: address))
   }
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
-import Glibc
 import Monitor
 import RESP
 
@@ -10,36 +9,50 @@ struct ClusterGuard: GuardedTopology {
   private static let failoverTime = Duration.milliseconds(5500)
   /// Lets daemons finish with the old master, which redirects the writes that it had paused.
   private static let drainTime = Duration.milliseconds(600)
+  private static let electionStartTime = Duration.milliseconds(300)
 
   let file: NodeFile
   let seeds: [NodeAddress]
   let usesTLS: Bool
   let nodes: Servers
 
-  func prepareStart() async throws -> Attempt {
-    guard let survey = try await surveyIfMaster() else {
-      return .done("Starting as a replica or a new node.")
+  func situation(_ disk: DiskState, markAt location: MarkLocation?) async throws -> StartSituation {
+    guard let saved = try file.savedTable(usesTLS: usesTLS), saved.ownMaster != nil else {
+      return .decided(.startUnchanged)
     }
-    let timeout = Duration.milliseconds(
-      file["cluster-node-timeout"].flatMap { Int32($0) } ?? 15_000)
-    let isEmpty = file.isDataMissing
-    let reports = await nodes.reports(of: survey.replicas, checkingData: isEmpty)
-    let electionTime = timeout * 2 + .seconds(2)
-    switch survey.startVerdict(reports, isEmpty: isEmpty, electionTime: electionTime) {
-    case .rejoin: return .done("Starting, because another master has taken over the slots.")
-    case .startAsMaster:
-      return .done("Starting as a master, because no known replica has outlived it.")
-    case .wait(let reason): return .waiting(reason)
-    case .promote(let replica, let hasMajority):
-      do {
-        try await nodes.connect(to: replica)
-          .require("CLUSTER", "FAILOVER", hasMajority ? "FORCE" : "TAKEOVER")
-      } catch {
-        return .waiting("\(error)")
+    let timeout = file["cluster-node-timeout"].flatMap { Int32($0) } ?? 15_000
+    let running = await tables(knownTo: saved)
+    var (peers, waiting) = ([NodeAddress: Peer](), [NodeAddress: ClusterNodeTable]())
+    // A waiting guard may know of a later failover, and of further nodes.
+    while peers.count < ClusterNodeTable.nodesMax,
+      let start = ClusterStart(saved: saved, running: running, waiting: waiting)
+    {
+      let new = start.members.keys.filter { peers[$0] == nil }
+      guard !new.isEmpty else { return start.situation(peers, timeout: .milliseconds(timeout)) }
+      for (address, peer) in await nodes.peers(new, markAt: location) {
+        peers[address] = peer
+        waiting[address] = peer.beacon.flatMap {
+          file.table($0.clusterNodes, from: address, usesTLS: usesTLS)
+        }
       }
-      _ = try await waitForReplacement(survey, until: .now + Self.failoverTime)
-      return .waiting("no election succeeded, so the guard sent CLUSTER FAILOVER to \(replica)")
     }
+    throw GuardError("The shard has too many nodes.")
+  }
+
+  func promote(_ replica: NodeAddress, replacing master: NodeAddress) async throws {
+    guard let saved = try file.savedTable(usesTLS: usesTLS),
+      let survey = ClusterStart(saved: saved, running: await tables(knownTo: saved))?.survey,
+      !survey.isAnswering(survey.own), survey.replicas.contains(replica)
+    else { throw GuardError("\(replica) is not a replica of the stopped master \(master)") }
+    let connection = try await nodes.connect(to: replica)
+    try await connection.require("CLUSTER", "FAILOVER", "FORCE")
+    if !survey.hasMajority {
+      // The failed election raises the epoch. On older servers, a restarted replica has its
+      // master's epoch, which a takeover alone would keep if it is the highest.
+      try await Task.sleep(for: Self.electionStartTime)
+      try await connection.require("CLUSTER", "FAILOVER", "TAKEOVER")
+    }
+    _ = try await waitForReplacement(survey, until: .now + Self.failoverTime)
   }
 
   func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt {
@@ -51,7 +64,9 @@ struct ClusterGuard: GuardedTopology {
     }
     guard let address = survey.ownAddress else { throw GuardError("the node's address is unknown") }
     let own = await nodes.reports(of: [address])
-    if own.failures[address] == .refused { return .done("The node is not running.") }
+    if await nodes.isStopped(address, after: own.failures[address]) {
+      return .done("The node is not running.")
+    }
     guard let master = own[address]?.identity else { return .waiting(own.silence(of: address)) }
     guard survey.hasMajority else { throw GuardError("no majority of the masters answers") }
     guard !survey.successors.isEmpty else { throw GuardError("no replica can be promoted") }
@@ -82,40 +97,26 @@ struct ClusterGuard: GuardedTopology {
 
   /// Returns nil if the node would start without slots.
   private func surveyIfMaster() async throws -> ClusterSurvey? {
-    guard let saved = try savedTable(), let own = saved.myself, !own.slots.isEmpty else {
+    guard let saved = try file.savedTable(usesTLS: usesTLS), let own = saved.myself,
+      !own.slots.isEmpty
+    else {
       return nil
     }
-    let answers = await nodes.discover(
-      from: seeds + saved.nodes.compactMap(\.address), peers: { $0.nodes.compactMap(\.address) },
-      table)
-    return ClusterSurvey(own: own, saved: saved, tables: answers.values)
+    return ClusterSurvey(own: own, saved: saved, tables: await tables(knownTo: saved))
   }
 
-  /// Reads the node's `nodes.conf`. A new node has none.
-  private func savedTable() throws -> ClusterNodeTable? {
-    let path = file.inDataDirectory(file["cluster-config-file"] ?? "nodes.conf")
-    if access(path, F_OK) != 0, errno == ENOENT { return nil }
-    let lines = try NodeFile.lines(of: path).filter { !$0.hasPrefix("vars ") }
-    guard !lines.isEmpty else { return nil }
-    let port = file[usesTLS ? "tls-port" : "port"].flatMap { UInt16($0) } ?? 6379
-    let local = NodeAddress(host: "localhost", port: Int(port))
-    guard let table = parse(lines.joined(separator: "\n"), from: local) else {
-      throw GuardError("\(path) is not a valid cluster state file")
-    }
-    return table
+  private func tables(knownTo saved: ClusterNodeTable) async -> [NodeAddress: ClusterNodeTable] {
+    await nodes.discover(
+      from: seeds + saved.nodes.compactMap(\.address), peers: { $0.nodes.compactMap(\.address) },
+      table
+    ).values
   }
 
   @Sendable private func table(at address: NodeAddress) async throws -> ClusterNodeTable {
     let reply = try await nodes.probe.ask([["CLUSTER", "NODES"]], at: address).first
-    guard let table = parse(reply?.text ?? "", from: address) else {
+    guard let table = file.table(reply?.text ?? "", from: address, usesTLS: usesTLS) else {
       throw GuardError("CLUSTER NODES failed")
     }
-    return table
-  }
-
-  private func parse(_ text: String, from origin: NodeAddress) -> ClusterNodeTable? {
-    var table = ClusterNodeTable(text, from: origin, usesTLS: usesTLS)
-    if file["cluster-preferred-endpoint-type"] == "hostname" { table?.preferHostnames() }
     return table
   }
 }

@@ -3,19 +3,9 @@ import Failover
 
 /// What a cluster's nodes report, and what follows from it for one master.
 struct ClusterSurvey {
-  enum StartVerdict: Equatable {
-    /// Another node has the slots, so this one becomes a replica when it rejoins.
-    case rejoin
-    /// Every replica has restarted too.
-    case startAsMaster
-    /// The cluster has failed to elect this replica. Without a majority, it needs a takeover.
-    case promote(NodeAddress, hasMajority: Bool)
-    case wait(String)
-  }
-
-  /// The guarded node, as it last saved itself.
+  /// That master.
   let own: ClusterNode
-  /// The tables of the nodes that know the guarded one.
+  /// The tables of the nodes that know it.
   let tables: [NodeAddress: ClusterNodeTable]
   /// The nodes by ID. Each node's own line takes precedence.
   private var nodes: [String: ClusterNode] = [:]
@@ -41,11 +31,11 @@ struct ClusterSurvey {
 
   var replicas: [NodeAddress] { followers.compactMap(\.address).distinct }
 
-  private var followers: [ClusterNode] { nodes.values.filter { $0.masterID == own.id } }
+  var followers: [ClusterNode] { nodes.values.filter { $0.masterID == own.id } }
 
   private var masters: [ClusterNode] { nodes.values.filter { !$0.slots.isEmpty } }
 
-  private func isAnswering(_ node: ClusterNode) -> Bool {
+  func isAnswering(_ node: ClusterNode) -> Bool {
     node.address.flatMap { tables[$0]?.myself?.id } == node.id
   }
 
@@ -67,31 +57,5 @@ struct ClusterSurvey {
     }
     return followers.filter { $0.allowsFailover && isAnswering($0) }.compactMap(\.address).distinct
       .sorted { rank($0) < rank($1) }
-  }
-
-  /// - Parameters:
-  ///   - reports: Those of ``replicas``.
-  ///   - isEmpty: Whether the node has lost its data.
-  ///   - electionTime: How long after losing its master a replica may still be elected normally.
-  func startVerdict(_ reports: Answers<NodeReport>, isEmpty: Bool, electionTime: Duration)
-    -> StartVerdict
-  {
-    let ahead = reports.values.filter { $0.value.mayBeAhead(isMasterEmpty: isEmpty) }
-    if tables.values.contains(where: isReplaced) {
-      let late = replicas.first { tables[$0] != nil && ahead[$0] != nil }
-      return late.map { .wait("replica \($0) does not follow the new master yet") } ?? .rejoin
-    }
-    guard let reason = reports.whyMasterMustWait(for: replicas, isEmpty: isEmpty) else {
-      return .startAsMaster
-    }
-    // Only if every replica answers is it certain that none has won an election unseen.
-    let all = replicas.compactMap { reports[$0] }
-    let holders = replicas.compactMap { ahead[$0] }
-    guard all.count == followers.count, followers.allSatisfy(isAnswering),
-      holders.allSatisfy({ $0.linkDownTime >= electionTime }),
-      let highest = holders.map(\.identity.offset).max(),
-      let best = successors.first(where: { ahead[$0]?.identity.offset == highest })
-    else { return .wait(reason) }
-    return .promote(best, hasMajority: hasMajority)
   }
 }

@@ -16,24 +16,39 @@ struct SentinelGuard: GuardedTopology {
   let nodes: Servers
   let sentinels: Servers
 
-  func prepareStart() async throws -> Attempt {
+  func situation(_ disk: DiskState, markAt location: MarkLocation?) async -> StartSituation {
     let survey = await survey()
-    let isEmpty = file.isDataMissing
-    let reports = await nodes.reports(
-      of: survey.replicas + survey.polls.compactMap(\.master), checkingData: isEmpty)
-    let verdict = survey.startVerdict(
-      isConfiguredAsReplica: file.isReplica, isEmpty: isEmpty, isOwn: file.isOwn, reports
-    )
-    switch verdict {
-    case .startAsReplica: return .done("Starting as a replica.")
-    case .startAsMaster:
-      if file.isReplica { try file.removeReplicaOf() }
-      return .done("Starting as the master, because no known replica has outlived it.")
-    case .wait(let reason): return .waiting(reason)
-    case .follow(let master):
-      try file.appendReplicaOf(master)
-      return .done("Starting as a replica of \(master).")
+    let listed = survey.nodes
+    let own = listed.filter(file.isOwn)
+    let configured = listed.first(where: file.follows) ?? file.master
+    let others = (listed + [configured].compactMap { $0 }).filter { !own.contains($0) }
+    let peers = await nodes.peers(others, markAt: location)
+    // A failover may have begun while a dead host delayed the answers.
+    let latest = await update(survey)
+    guard latest.master == survey.master else { return .decided(.wait(.failoverInProgress)) }
+    return SentinelStart(
+      survey: latest.master == nil ? survey : latest, peers: peers, disk: disk, ownAddresses: own,
+      configuredMaster: configured, ports: file.ports.map(\.number), wasGuarded: file.wasGuarded,
+      isPromotable: file["replica-priority"] != "0"
+    ).situation
+  }
+
+  /// After an election without a candidate, Sentinel itself would wait twice `failover-timeout`.
+  func promote(_ replica: NodeAddress, replacing master: NodeAddress) async throws {
+    var failure: any Error = GuardError("no sentinel can promote \(replica) yet")
+    var survey = await survey()
+    for sentinel in survey.polls.map(\.address) {
+      survey = await update(survey)
+      guard !survey.isFailingOver, survey.polls.allSatisfy({ $0.master == master }) else { break }
+      do {
+        return try await sentinels.connect(to: sentinel).require("SENTINEL", "FAILOVER", masterName)
+      } catch {
+        failure = error
+        // After a timeout, that sentinel may still be leading a failover.
+        guard "\(error)".contains("NOGOOD") else { break }
+      }
     }
+    throw failure
   }
 
   func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt {
@@ -50,7 +65,9 @@ struct SentinelGuard: GuardedTopology {
         survey.whyNoMajority ?? "the sentinels do not list this node; check replica-announce-ip")
     }
     let own = await nodes.reports(of: [master])
-    if own.failures[master] == .refused { return .done("The node is not running.") }
+    if await nodes.isStopped(master, after: own.failures[master]) {
+      return .done("The node is not running.")
+    }
     guard own[master] != nil else { return .waiting(own.silence(of: master)) }
     if let reason = survey.whyNoMajority { throw GuardError(reason) }
     if let reason = survey.whyUnsettled { return .waiting(reason) }

@@ -1,17 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 
-/// What the sentinels report, and what follows from it for a node's start.
+/// What the sentinels report.
 struct SentinelSurvey {
-  enum StartVerdict: Equatable {
-    /// The configuration already makes the node a replica.
-    case startAsReplica
-    case follow(NodeAddress)
-    /// Every replica has restarted too.
-    case startAsMaster
-    case wait(String)
-  }
-
   /// One poll for each sentinel that knows the master.
   let polls: [SentinelPoll]
   private let answers: Answers<SentinelPoll>
@@ -49,40 +40,12 @@ struct SentinelSurvey {
 
   var replicas: [NodeAddress] { polls.flatMap { $0.replicas ?? [] }.map(\.address).distinct }
 
-  /// - Parameters:
-  ///   - isEmpty: Whether the node has lost its data.
-  ///   - isOwn: Whether an address is the starting node's. A node that does not recognize its
-  ///     address waits for itself, which is safe.
-  ///   - nodes: The reports of ``master`` and ``replicas``.
-  func startVerdict(
-    isConfiguredAsReplica: Bool, isEmpty: Bool, isOwn: (NodeAddress) -> Bool,
-    _ nodes: Answers<NodeReport>
-  ) -> StartVerdict {
-    // Replicas must not wait, because a master waits for them after a cold start.
-    if isConfiguredAsReplica, master.map(isOwn) != true { return .startAsReplica }
-    guard let master else { return .wait(whyNoMajority ?? "the sentinels disagree on the master") }
-    guard isOwn(master) else {
-      // Each would wait for the other, until Sentinel might promote this node's older data.
-      if nodes[master]?.identity.master.map(isOwn) == true {
-        return .wait(
-          "the sentinels name \(master), which has replicaof for this node; restart that node")
-      }
-      if nodes[master]?.identity.isMaster == true || replicas.contains(where: isOwn) {
-        return .follow(master)
-      }
-      return .wait(
-        "\(master) does not answer as the master; if it is this node, set replica-announce-ip")
-    }
-    if isFailingOver { return .wait("a failover is in progress") }
-    if polls.contains(where: { $0.unannouncedCount > 0 }) {
-      return .wait("a replica with replica-announced no may have newer data")
-    }
-    if let reason = nodes.whyMasterMustWait(for: replicas.filter { !isOwn($0) }, isEmpty: isEmpty) {
-      return .wait(reason)
-    }
-    // Without a failover, the sentinels' files may have been reset, rather than the node's.
-    let wasPromoted = polls.contains { $0.record?.configEpoch ?? 0 > 0 }
-    return isConfiguredAsReplica && !wasPromoted ? .startAsReplica : .startAsMaster
+  var nodes: [NodeAddress] { (replicas + polls.compactMap(\.master)).distinct }
+
+  /// Whether sentinels are running, but the guard's login or master name does not work with any.
+  var isMisconfigured: Bool {
+    polls.isEmpty
+      && (!answers.values.isEmpty || answers.failures.values.contains(where: \.isFromServer))
   }
 
   /// Why a switchover has to wait for the sentinels.

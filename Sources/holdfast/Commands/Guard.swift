@@ -40,17 +40,29 @@ struct Guard: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Wait until a node can start without overwriting newer data.",
       discussion: """
-        A former master waits until a replica has replaced it, however long that takes. To start \
-        it anyway, create the file \(NodeGuard.overrideName) in Redis' data directory.
+        While a shard has no master, only the node with the newest data starts, and the others \
+        wait for it. To start a node anyway, create the file \(NodeGuard.overrideName) in Redis' \
+        data directory.
 
-        Exits with 0 when Redis may start, with 78 if a configuration is invalid, and with 1 after \
-        any other failure.
+        Exits with 0 when Redis may start, with 78 if a former master's configuration is invalid, \
+        and with 1 after any other failure.
         """)
 
     @OptionGroup var files: Files
+    @Option(
+      help: ArgumentHelp(
+        "How long to wait for a node that does not answer: from 1s to 1d, or 'forever'.",
+        valueName: "duration"))
+    var wait = "25s"
     @OptionGroup(visibility: .private) var common: Common
 
-    func run() async throws { try await files.run { try await $0.beforeStart() } }
+    func run() async throws {
+      let limit = Maintenance.seconds(wait).map { Duration.seconds($0) }
+      guard limit != nil || wait == "forever" else {
+        throw ValidationError("--wait must be a duration from 1s to 1d, such as 2m, or 'forever'.")
+      }
+      try await files.run { try await $0.beforeStart(silenceLimit: limit) }
+    }
   }
 
   struct Stop: AsyncParsableCommand {

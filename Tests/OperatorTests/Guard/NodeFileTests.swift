@@ -32,10 +32,13 @@ import Testing
     _ = try file(String(repeating: "#", count: byteCount), suffix: ".inc")
     let snapshots = "dir \(path).missing\ndbfilename \(path).inc\n"
     let appendOnly = snapshots + "appendonly yes\n"
-    #expect(try file(snapshots).isDataMissing == (byteCount == 88))
-    #expect(try file(appendOnly + "appendfilename \(path).inc").isDataMissing == (byteCount == 88))
-    #expect(try file(appendOnly).isDataMissing)
-    #expect(try !file(snapshots + "save ''").isDataMissing)
+    func isEmpty(_ text: String) throws -> Bool {
+      DataFiles(of: try file(text)).state.content == .empty
+    }
+    #expect(try isEmpty(snapshots) == (byteCount == 88))
+    #expect(try isEmpty(appendOnly + "appendfilename \(path).inc") == (byteCount == 88))
+    #expect(try isEmpty(appendOnly))
+    #expect(try !isEmpty(snapshots + "save ''"))
   }
 
   @Test func rejectsACycleAndASentinelsFile() {
@@ -49,6 +52,21 @@ import Testing
     let title = try NodeFile(path: path)[GuardMark.parameter]
     #expect(title == #"a "b" {port} holdfast-guard@1700000000"#)
     #expect(try NodeFile.lines(of: path).count == 2)
+  }
+
+  @Test func theSuccessorsMarkLastsForOneStart() throws {
+    try file("proc-title-template x").mark(at: 7)
+    try NodeFile(path: path).mark(at: 8, isSuccessor: true)
+    #expect(
+      try NodeFile(path: path)[GuardMark.parameter]?.hasSuffix("08 holdfast-successor") == true)
+    try NodeFile(path: path).mark(at: 1_700_000_000)
+    #expect(try NodeFile(path: path)[GuardMark.parameter] == "x holdfast-guard@1700000000")
+  }
+
+  @Test func removesReplicaOfFromIncludedFiles() throws {
+    _ = try file("SLAVEOF 10.0.0.1 6379\r\n", suffix: ".inc")
+    try file("include \(path).inc\nreplicaof 10.0.0.2 6379").removeReplicaOf()
+    #expect(try !NodeFile(path: path).isReplica)
   }
 
   @Test func appendsAfterALineWithoutAnEnding() throws {

@@ -4,73 +4,106 @@ import Testing
 
 @testable import ServerGuard
 
-/// The rule: a node returns as master only if every replica has answered that it has no newer data.
+/// The cases that `SimulatedSite` does not model. Node 0 is the master of nodes 1 and 2.
 @Suite struct StartVerdictTests {
-  enum Replica: CaseIterable { case silent, empty, restarted, live }
+  private let nodes = (1...5).map { NodeAddress(host: "10.0.0.\($0)", port: 6379) }
+  private let log = DiskState(content: .log)
 
-  private static let nodes = (1...5).map { NodeAddress(host: "10.0.0.\($0)", port: 6379) }
+  private func running(_ role: String, _ change: (inout NodeReport) -> Void = { _ in }) -> Peer {
+    var report = NodeReport(identity: NodeIdentity(role: role, runID: ""), hasReplicated: false)
+    (report.identity.uptimeMilliseconds, report.hasData) = (60_000, true)
+    change(&report)
+    return .running(report)
+  }
 
-  /// The second replica has more data.
-  private func reports(_ replicas: Replica...) -> Answers<NodeReport> {
-    var answers = Answers<NodeReport>()
-    for (index, state) in zip(1..., replicas) where state != .silent {
-      answers.values[Self.nodes[index]] = NodeReport(
-        identity: NodeIdentity(role: "slave", runID: "\(index)", offset: UInt64(index)),
-        hasReplicated: state == .live, linkDownTime: .seconds(10), hasData: state != .empty)
+  private func verdict(
+    _ situation: StartSituation, _ disk: DiskState, limit: Duration? = .seconds(25)
+  ) -> StartVerdict {
+    var timer = SilenceTimer(limit: limit)
+    for seconds in [0, 100] { timer.observe(situation, at: .seconds(seconds)) }
+    switch situation {
+    case .decided(let verdict, _): return verdict
+    case .masterless(let shard): return shard.verdict(disk, timer, now: 1_000_000)
     }
-    return answers
   }
 
   /// - Parameter named: For each of three sentinels that answers, the index of its master.
-  private func verdict(
-    named: [Int], _ reports: Answers<NodeReport>, isReplica: Bool = false, isEmpty: Bool = false
-  )
-    -> SentinelSurvey.StartVerdict?
-  {
+  private func sentinel(
+    own: Int, follows: Int? = nil, port: Int = 6379, named: [Int] = [0, 0], _ peers: [Int: Peer],
+    flags: InstanceFlags = []
+  ) -> StartSituation {
     var answers = Answers<SentinelPoll>()
     for (number, master) in named.enumerated() {
       let address = NodeAddress(host: "10.0.1.\(number)", port: 26379)
       answers.values[address] = SentinelPoll(
-        address: address, id: "\(number)", record: MasterRecord(configEpoch: UInt64(master + 1)),
-        master: Self.nodes[master],
-        replicas: (0..<3).filter { $0 != master }.map { ReplicaRecord(address: Self.nodes[$0]) })
+        address: address, id: "\(number)",
+        record: MasterRecord(configEpoch: UInt64(master + 1), flags: flags), master: nodes[master],
+        replicas: (0..<3).filter { $0 != master }.map { ReplicaRecord(address: nodes[$0]) })
     }
-    let verdict = SentinelSurvey(answers)
-      .startVerdict(
-        isConfiguredAsReplica: isReplica, isEmpty: isEmpty, isOwn: { $0 == Self.nodes[0] }, reports)
-    if case .wait = verdict { return nil }
-    return verdict
+    let all = (0..<3).filter { $0 != own }.map { (nodes[$0], peers[$0] ?? .silent("")) }
+    return SentinelStart(
+      survey: SentinelSurvey(answers), peers: Dictionary(uniqueKeysWithValues: all), disk: log,
+      ownAddresses: own < 3 ? [nodes[own]] : [], configuredMaster: follows.map { nodes[$0] },
+      ports: [port]
+    ).situation
   }
 
-  @Test(arguments: Replica.allCases, Replica.allCases)
-  func withSentinel(first: Replica, second: Replica) {
-    let reports = reports(first, second)
-    let isCold = Set([first, second]).isSubset(of: [.empty, .restarted])
-    let isNew = first == .empty && second == .empty
-    #expect(verdict(named: [0, 0], reports, isEmpty: true) == (isNew ? .startAsMaster : nil))
-    #expect(verdict(named: [0, 0], reports) == (isCold ? .startAsMaster : nil))
-    #expect(verdict(named: [0, 0], reports, isReplica: true) == (isCold ? .startAsMaster : nil))
-    #expect(verdict(named: [0, 1, 1], reports) == .follow(Self.nodes[1]))
-    for undecided in [[], [0], [1], [0, 1], [0, 0, 1]] {
-      #expect(verdict(named: undecided, reports) == nil)
-      #expect(verdict(named: undecided, reports, isReplica: true) == .startAsReplica)
-    }
+  private func isWait(_ verdict: StartVerdict) -> Bool {
+    if case .wait = verdict { true } else { false }
+  }
+
+  @Test(arguments: [[], [0], [1], [0, 1], [0, 0, 1]])
+  func withoutAMajorityOnlyAReplicaOfARunningMasterStarts(named: [Int]) {
+    #expect(isWait(verdict(sentinel(own: 0, named: named, [:]), log)))
+    #expect(isWait(verdict(sentinel(own: 2, follows: 0, named: named, [:]), log)))
+    let situation = sentinel(own: 2, follows: 0, named: named, [0: running("master")])
+    #expect(verdict(situation, log) == .startUnchanged)
   }
 
   @Test func aNodeDoesNotFollowItsOwnReplica() {
-    var reports = reports(.restarted, .restarted)
-    reports.values[Self.nodes[1]]?.identity.master = Self.nodes[0]
-    #expect(verdict(named: [1, 1], reports) == nil)
+    let situation = sentinel(own: 1, [0: running("slave") { $0.identity.master = nodes[1] }])
+    #expect(verdict(situation, log) == .wait(.circularReplication(nodes[0])))
   }
 
-  /// Node 0 is the master of nodes 1 and 2. Nodes 3 and 4 are the other masters.
+  @Test func aReplicaWaitsWhileSentinelCouldStillReplaceTheMaster() {
+    #expect(isWait(verdict(sentinel(own: 1, [0: running("master") { $0.isLoading = true }]), log)))
+    #expect(isWait(verdict(sentinel(own: 1, [0: running("master")], flags: .objectivelyDown), log)))
+    #expect(verdict(sentinel(own: 1, follows: 2, [0: running("master")]), log) == .follow(nodes[0]))
+  }
+
+  @Test func anUnlistedNodeIsRepointedOnlyIfItReplacesAMissingOne() {
+    let vacant = [0: running("master"), 1: running("slave")]
+    let full = vacant.merging([2: running("slave")]) { $1 }
+    let foreign = StartVerdict.wait(.foreignGroup(master: nodes[0]))
+    #expect(verdict(sentinel(own: 3, full), log) == foreign)
+    #expect(verdict(sentinel(own: 3, port: 6380, vacant), log) == foreign)
+    #expect(verdict(sentinel(own: 3, follows: 1, full), log) == .startUnchanged)
+    #expect(verdict(sentinel(own: 3, follows: 4, vacant), log) != .follow(nodes[0]))
+    for master in [nil, 1, 2] {
+      #expect(verdict(sentinel(own: 3, follows: master, vacant), log) == .follow(nodes[0]))
+    }
+  }
+
+  @Test func onlyAMasterWithRecentDataStopsWaitingForASilentReplica() {
+    let situation = sentinel(own: 0, [1: .waiting(Beacon(disk: DiskState(content: .empty)))])
+    #expect(verdict(situation, log) == .startAsMaster(despite: [nodes[2]]))
+    #expect(isWait(verdict(situation, log, limit: nil)))
+    let complete = DiskState(content: .complete)
+    #expect(verdict(situation, complete, limit: nil) == .startAsMaster(despite: []))
+    for content in [DiskState.Content.unused, .empty, .snapshot] {
+      #expect(isWait(verdict(situation, DiskState(content: content))))
+    }
+    #expect(isWait(verdict(sentinel(own: 0, [1: .unreadable("")]), log)))
+  }
+
+  /// Nodes 3 and 4 are the other masters.
   private func table(of reporter: Int, master: Int = 0) -> ClusterNodeTable {
     ClusterNodeTable(
-      nodes: Self.nodes.indices.map { index in
-        var node = ClusterNode(id: "\(index)", address: Self.nodes[index])
+      nodes: nodes.indices.map { index in
+        var node = ClusterNode(id: "\(index)", address: nodes[index])
         (node.isMyself, node.epoch) = (index == reporter, UInt64(index))
         if index == master || index > 2 {
-          node.slots = SlotSet(index > 2 ? index..<index + 1 : 0..<1)
+          node.slots = SlotSet(index > 2 ? index..<index + 1 : 0..<2)
         } else if index > 0 {
           node.masterID = "\(master)"
         }
@@ -78,48 +111,46 @@ import Testing
       })
   }
 
-  private func verdict(
-    tables: [Int: ClusterNodeTable], _ reports: Answers<NodeReport>, isEmpty: Bool = false,
-    electionSeconds: Int = 11
-  ) -> ClusterSurvey.StartVerdict? {
-    let saved = table(of: 0)
-    let byAddress = Dictionary(uniqueKeysWithValues: tables.map { (Self.nodes[$0], $1) })
-    let verdict = ClusterSurvey(own: saved.nodes[0], saved: saved, tables: byAddress)
-      .startVerdict(reports, isEmpty: isEmpty, electionTime: .seconds(electionSeconds))
-    if case .wait = verdict { return nil }
-    return verdict
+  private func cluster(
+    own: Int, _ tables: [Int: ClusterNodeTable], _ peers: [Int: Peer], _ disk: DiskState
+  ) throws -> StartVerdict {
+    let running = Dictionary(uniqueKeysWithValues: tables.map { (nodes[$0], $1) })
+    let start = try #require(ClusterStart(saved: table(of: own), running: running))
+    let all = Dictionary(
+      uniqueKeysWithValues: (0..<3).map { (nodes[$0], peers[$0] ?? .silent("")) })
+    return verdict(start.situation(all, timeout: .seconds(4)), disk)
   }
 
-  @Test(arguments: Replica.allCases, Replica.allCases)
-  func onACluster(first: Replica, second: Replica) {
-    let reports = reports(first, second)
-    var tables = [3: table(of: 3)]
-    if first != .silent { tables[1] = table(of: 1) }
-    if second != .silent { tables[2] = table(of: 2) }
-    let isCold = Set([first, second]).isSubset(of: [.empty, .restarted])
-    let isNew = first == .empty && second == .empty
-    #expect(verdict(tables: tables, reports, isEmpty: true) == (isNew ? .startAsMaster : nil))
-    #expect(verdict(tables: tables, reports) == (isCold ? .startAsMaster : nil))
-    guard !isCold else { return }
-    let best = tables.count < 3 ? nil : Self.nodes[second == .live ? 2 : 1]
-    for hasMajority in [false, true] {
-      if hasMajority { tables[4] = table(of: 4) }
-      let expected = best.map { ClusterSurvey.StartVerdict.promote($0, hasMajority: hasMajority) }
-      #expect(verdict(tables: tables, reports, electionSeconds: 10) == expected)
-    }
+  @Test func anEmptyMasterIsReplacedByAReplicaWithData() throws {
+    let peers = [
+      1: running("slave") { $0.linkDownTime = .seconds(10) },
+      2: running("slave") { $0.hasData = false },
+    ]
+    let verdict = try cluster(own: 0, [1: table(of: 1)], peers, DiskState(content: .empty))
+    #expect(verdict == .promote(nodes[1], replacing: nodes[0]))
   }
 
-  @Test func anEmptyMasterIsReplacedByAReplicaWithData() {
-    let tables = [1: table(of: 1), 2: table(of: 2)]
-    let verdict = verdict(
-      tables: tables, reports(.restarted, .empty), isEmpty: true, electionSeconds: 10)
-    #expect(verdict == .promote(Self.nodes[1], hasMajority: false))
-  }
-
-  @Test func aReplacedMasterWaitsUntilNoReplicaFollowsIt() {
+  @Test func aReplacedMasterWaitsUntilNoReplicaFollowsIt() throws {
     var tables = [1: table(of: 1, master: 1), 2: table(of: 2)]
-    #expect(verdict(tables: tables, reports(.live, .live)) == nil)
+    let peers = [1: running("master"), 2: running("slave") { $0.hasBeenLinked = true }]
+    #expect(try cluster(own: 0, tables, peers, log) == .wait(.stillFollowed(by: nodes[2])))
     tables[2] = table(of: 2, master: 1)
-    #expect(verdict(tables: tables, reports(.live, .live)) == .rejoin)
+    #expect(try cluster(own: 0, tables, peers, log) == .follow(nodes[1]))
+  }
+
+  @Test func aMigratedSlotReplacesNoMaster() {
+    var later = table(of: 3)
+    later.nodes[0].slots = SlotSet(0..<1)
+    later.nodes[3].slots.insert(contentsOf: 1..<2)
+    #expect(ClusterStart(saved: table(of: 1), running: [nodes[3]: later])?.master.id == "0")
+  }
+
+  @Test func withoutTimeMarksOnlySentinelsReplicasChooseByFileTime() throws {
+    let (peers, later) = (
+      [2: Peer.waiting(Beacon(disk: log))], DiskState(content: .log, modified: 1)
+    )
+    #expect(try cluster(own: 1, [:], peers, later) == .wait(.incomparable(nodes[2])))
+    let situation = sentinel(own: 1, peers, flags: .objectivelyDown)
+    #expect(verdict(situation, later) == .startAsSuccessor(of: nodes[0]))
   }
 }

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// Finds a starting node's shard and its current master. Any table can be outdated, but the claim
+/// with the highest epoch wins wherever two meet.
+struct ClusterStart {
+  private let own: ClusterNode
+  private let saved: ClusterNodeTable
+  private let running: [NodeAddress: ClusterNodeTable]
+  /// The tables of running nodes and of waiting guards.
+  private let tables: [NodeAddress: ClusterNodeTable]
+  let master: ClusterNode
+  /// The shard's other nodes.
+  private(set) var members: [NodeAddress: ClusterNode] = [:]
+
+  /// Returns nil if the node belongs to no shard with slots.
+  init?(
+    saved: ClusterNodeTable, running: [NodeAddress: ClusterNodeTable],
+    waiting: [NodeAddress: ClusterNodeTable] = [:]
+  ) {
+    guard let own = saved.myself, let former = saved.ownMaster else { return nil }
+    let tables = running.merging(waiting) { table, _ in table }
+    let ids = Set(saved.nodes.map(\.id))
+    let related = tables.keys.distinct.compactMap { tables[$0] }
+      .filter { $0.nodes.contains { ids.contains($0.id) } }
+    let lines = (related + [saved]).flatMap(\.nodes)
+    (self.own, self.saved, self.running, self.tables) = (own, saved, running, tables)
+    let master = Self.successor(of: former, among: lines.filter { !$0.slots.isEmpty })
+    self.master = master
+    let shard = saved.ownShard + lines.filter { $0.masterID == master.id } + [master]
+    for id in Set(shard.map(\.id)).subtracting([own.id]).sorted() {
+      let known = lines.filter { $0.id == id }
+      // A node may not know the address under which others reach it.
+      let addresses = known.compactMap(\.address) + tables.keys.distinct
+      let answering = addresses.first { tables[$0]?.myself?.id == id }
+      let table = answering.flatMap { tables[$0] }
+      let hasLeft = id != master.id && table?.ownMaster?.overlaps(master) == false
+      guard !hasLeft, let address = answering ?? known.compactMap(\.address).first,
+        answering != nil || members[address] == nil
+      else { continue }
+      members[address] = table?.myself ?? known.first
+    }
+  }
+
+  /// Follows the slots through all failovers. A migration of some slots replaces no master.
+  private static func successor(of former: ClusterNode, among claims: [ClusterNode]) -> ClusterNode
+  {
+    let latest = claims.filter { $0.id == former.id }.max { $0.epoch < $1.epoch } ?? former
+    let later = claims.filter { $0.epoch > latest.epoch && $0.overlaps(latest) }
+    guard later.reduce(latest.slots, { $0.subtracting($1.slots) }).isEmpty,
+      let heir = later.max(by: { $0.sharedSlotCount(latest) < $1.sharedSlotCount(latest) })
+    else { return latest }
+    return successor(of: heir, among: claims)
+  }
+
+  var survey: ClusterSurvey { ClusterSurvey(own: master, saved: saved, tables: running) }
+
+  /// - Parameter answers: Those of ``members``.
+  func situation(_ answers: [NodeAddress: Peer], timeout: Duration) -> StartSituation {
+    var peers: [NodeAddress: Peer] = [:]
+    for (address, node) in members {
+      let isSame = tables[address]?.myself?.id ?? node.id == node.id
+      peers[address] = isSame ? answers[address] : .silent("\(address) has lost its nodes.conf")
+    }
+    let ownAddress = self.ownAddress
+    let named = master.id == own.id ? ownAddress : members.first { $1.id == master.id }?.key
+    guard let named else { return .decided(.startUnchanged) }
+    if let report = peers[named]?.report, report.identity.isMaster {
+      // The node starts as a master, and learns of its successor only from the cluster's bus.
+      let late = members.filter {
+        $1.masterID == own.id && peers[$0]?.report?.hasBeenLinked == true
+      }
+      let verdict = late.keys.distinct.first.map { StartVerdict.wait(.stillFollowed(by: $0)) }
+      return .decided(verdict ?? .follow(named), master: report.identity)
+    }
+    // If all of its slots were migrated, the node's data is not that master's.
+    let isRelated = saved.nodes.first { $0.id == master.id }.map(saved.ownShard.contains) ?? true
+    guard isRelated else { return .decided(.startUnchanged) }
+    let nodes = members.merging([ownAddress: own]) { $1 }
+    let views = running.values.filter { $0.myself?.slots.isEmpty == false }
+      .compactMap { $0.nodes.first { $0.id == master.id } }
+    return .masterless(
+      MasterlessShard(
+        own: ownAddress, master: named, peers: peers, electsRestartedReplicas: false,
+        electionTime: timeout * 2 + .seconds(2),
+        unpromotable: Set(nodes.filter { !$1.allowsFailover }.keys),
+        outdated: Set(nodes.filter { $1.masterID != master.id }.keys),
+        isMasterConfirmed: survey.hasMajority,
+        isMasterMarkedDown: views.allSatisfy { $0.isFailed || $0.isSuspected }))
+  }
+
+  /// The other guards' name for this node, so that all of them break a tie alike.
+  private var ownAddress: NodeAddress {
+    let lines = tables.keys.distinct.flatMap { tables[$0]?.nodes ?? [] } + [own]
+    return lines.filter { $0.id == own.id }.compactMap(\.address).first { members[$0] == nil }
+      ?? NodeAddress(host: "localhost", port: 0)
+  }
+}
+
+extension ClusterNode {
+  fileprivate func overlaps(_ other: Self) -> Bool { sharedSlotCount(other) > 0 }
+
+  fileprivate func sharedSlotCount(_ other: Self) -> Int {
+    slots.intersection(other.slots).slotCount
+  }
+}
+
+extension ClusterNodeTable {
+  /// The reporting node or its master, if that has slots.
+  var ownMaster: ClusterNode? {
+    let id = myself.map { $0.masterID ?? $0.id }
+    return nodes.first { $0.id == id && !$0.slots.isEmpty }
+  }
+
+  /// ``ownMaster`` and its replicas.
+  var ownShard: [ClusterNode] {
+    ownMaster.map { master in [master] + nodes.filter { $0.masterID == master.id } } ?? []
+  }
+}

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Glibc
+
+extension NodeFile {
+  /// Reads the node's `nodes.conf`. A new node has none.
+  func savedTable(usesTLS: Bool) throws -> ClusterNodeTable? {
+    let lines = try savedLines()
+    guard !lines.isEmpty else { return nil }
+    let port = ports.first { $0.usesTLS == usesTLS }?.number ?? 6379
+    let local = NodeAddress(host: "localhost", port: port)
+    guard let table = table(lines.joined(separator: "\n"), from: local, usesTLS: usesTLS) else {
+      throw GuardError("\(clusterStatePath) is not a valid cluster state file")
+    }
+    return table
+  }
+
+  /// The lines of `nodes.conf` for this node's shard.
+  var savedShard: String {
+    guard isCluster, let shard = try? savedTable(usesTLS: false)?.ownShard else { return "" }
+    return ((try? savedLines()) ?? []).filter { line in shard.contains { line.hasPrefix($0.id) } }
+      .joined(separator: "\n")
+  }
+
+  /// Whether Redis would accept writes if it started with its files as they are.
+  var startsAsMaster: Bool {
+    guard isCluster else { return !isReplica }
+    do { return try savedTable(usesTLS: false)?.myself?.slots.isEmpty == false } catch {
+      return true
+    }
+  }
+
+  func table(_ text: String, from origin: NodeAddress, usesTLS: Bool) -> ClusterNodeTable? {
+    var table = ClusterNodeTable(text, from: origin, usesTLS: usesTLS)
+    if self["cluster-preferred-endpoint-type"] == "hostname" { table?.preferHostnames() }
+    return table
+  }
+
+  private var clusterStatePath: String {
+    inDataDirectory(self["cluster-config-file"] ?? "nodes.conf")
+  }
+
+  private func savedLines() throws -> [Substring] {
+    if access(clusterStatePath, F_OK) != 0, errno == ENOENT { return [] }
+    return try Self.lines(of: clusterStatePath).filter { !$0.hasPrefix("vars ") }
+  }
+}

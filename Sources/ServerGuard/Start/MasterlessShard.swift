@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// A shard whose master is not running, as one of its starting nodes sees it.
+///
+/// The servers can elect a running replica however old its data is. So **only the node with the
+/// newest data starts**, and the others stay closed until it is the master. For the same reason,
+/// a node never waits while an older one could be elected.
+struct MasterlessShard {
+  let own: NodeAddress
+  /// The master that the servers name.
+  let master: NodeAddress
+  /// The shard's other nodes.
+  let peers: [NodeAddress: Peer]
+  /// Sentinel elects a replica that has not synchronized since its start. A cluster does not.
+  let electsRestartedReplicas: Bool
+  /// How long after losing its master a replica may still be elected normally.
+  let electionTime: Duration
+  var unpromotable: Set<NodeAddress> = []
+  /// Nodes that have missed a failover, and can be promoted only after they have learned of it.
+  var outdated: Set<NodeAddress> = []
+  var hasHiddenReplicas = false
+  /// Whether enough servers answer to show that ``master`` has not been replaced.
+  var isMasterConfirmed = true
+  var isMasterMarkedDown = false
+  var isFailingOver = false
+
+  var silent: [NodeAddress] { nodes { $0.silence != nil } }
+
+  /// Whether the guard may serve its ``Beacon``. Daemons start a fast failover to a replica that has
+  /// stayed up only while the stopped nodes refuse connections.
+  func mayListen(after wait: Duration) -> Bool {
+    nodes { $0.report?.hasBeenLinked == true }.isEmpty || wait >= electionTime / 2
+  }
+
+  /// - Parameter now: Milliseconds since 1970.
+  func verdict(_ disk: DiskState, _ timer: SilenceTimer, now: Int64) -> StartVerdict {
+    let needsNoCheck = disk.content == .unused || unpromotable.contains(own)
+    if own != master, needsNoCheck || peers[master]?.isUnreadable == true { return .follow(master) }
+    let ahead = nodes { $0.report.map { mayBeAhead($0, of: disk, now: now) } == true }
+      .filter { own == master || !unpromotable.contains($0) }
+    if let replica = ahead.first {
+      return promotion(among: ahead, disk, timer).map { .promote($0, replacing: master) }
+        ?? .wait(.replicaMayBeAhead(replica))
+    }
+    return own == master ? verdictForMaster(disk, timer) : verdictForReplica(disk, timer)
+  }
+
+  private func nodes(where condition: (Peer) -> Bool) -> [NodeAddress] {
+    peers.filter { condition($0.value) }.keys.distinct
+  }
+
+  /// The running replicas that the servers could elect by themselves.
+  private var electable: [NodeAddress] {
+    nodes { $0.report.map { electsRestartedReplicas || $0.hasBeenLinked } == true }
+      .filter { !unpromotable.contains($0) }
+  }
+
+  /// Each acknowledged write is on two nodes, so the others have it if only one is missing.
+  private func hasQuorum(_ disk: DiskState) -> Bool {
+    let missing = nodes { $0.silence != nil || $0.disk?.hasData == false }
+    return missing.count { !unpromotable.contains($0) } + (disk.hasData ? 0 : 1) <= 1
+  }
+
+  private func mayBeAhead(_ node: NodeReport, of disk: DiskState, now: Int64) -> Bool {
+    if disk.isAhead(of: node, now: now) { return false }
+    if node.hasBeenLinked || node.isSuccessor { return true }
+    // The node has nothing from this master's last run, but that can still be more than the disk.
+    return own == master && !disk.isRecent
+      && (node.hasReplicated || disk.content == .empty && node.hasData)
+  }
+
+  /// Returns the replica to promote, if the servers will not do that soon.
+  private func promotion(among ahead: [NodeAddress], _ disk: DiskState, _ timer: SilenceTimer)
+    -> NodeAddress?
+  {
+    // One guard acts: the master's, or else the first of those that wait.
+    let waiting = (nodes { $0.disk != nil } + [own]).distinct
+    let isResponsible =
+      waiting.contains(master) ? own == master : own == waiting.first && isMasterMarkedDown
+    let reports = ahead.compactMap { peers[$0]?.report }
+    let highest = reports.map(\.identity.offset).max()
+    let best = ahead.first {
+      !unpromotable.contains($0) && peers[$0]?.report?.identity.offset == highest
+    }
+    // Sentinel makes its own choice among all running replicas.
+    let mayChooseWrongly = electsRestartedReplicas && !electable.allSatisfy(ahead.contains)
+    guard isResponsible, !isFailingOver, !mayChooseWrongly, !reports.contains(where: \.isLoading)
+    else { return nil }
+    if reports.allSatisfy(\.isSuccessor) { return best }
+    let hasElectionFailed =
+      timer.exceedsGap && reports.allSatisfy { $0.linkDownTime >= electionTime }
+    return hasElectionFailed && (silent.isEmpty || timer.hasExpired && hasQuorum(disk)) ? best : nil
+  }
+
+  private func verdictForMaster(_ disk: DiskState, _ timer: SilenceTimer) -> StartVerdict {
+    if isFailingOver { return .wait(.failoverInProgress) }
+    if let node = nodes(where: \.isUnreadable).first { return wait(for: node, isLimited: false) }
+    if hasHiddenReplicas, disk.content != .complete, !disk.isRecent || timer.elapsed < electionTime
+    {
+      let text = "a replica with replica-announced no cannot be checked"
+      return .wait(.silent(text, isLimited: disk.isRecent))
+    }
+    let start = StartVerdict.startAsMaster(despite: disk.content == .complete ? [] : silent)
+    if disk.hasData, !electable.isEmpty { return start }
+    if let newer = nodes(where: { $0.disk?.order(to: disk) == .newer }).first {
+      return .wait(.newerDisk(newer))
+    }
+    guard let node = silent.first else { return start }
+    guard disk.isRecent, isMasterConfirmed || hasQuorum(disk) else {
+      return wait(for: node, isLimited: false)
+    }
+    let isCertain = disk.content == .complete && (isMasterConfirmed || silent.count < peers.count)
+    return timer.hasExpired || isCertain && timer.exceedsGap
+      ? start : wait(for: node, isLimited: isCertain || timer.limit != nil)
+  }
+
+  private func verdictForReplica(_ disk: DiskState, _ timer: SilenceTimer) -> StartVerdict {
+    let masterDisk = peers[master]?.disk
+    func beatsMaster(_ disk: DiskState) -> Bool {
+      masterDisk.map { disk.order(to: $0) == .newer } ?? true
+    }
+    guard beatsMaster(disk), masterDisk?.hasData != true || electable.isEmpty else {
+      return .wait(.masterStarting(master))
+    }
+    // A node that has started unchecked must not be the only candidate. If it has an older guard,
+    // the master may have one too, which waits for this node.
+    let unchecked = nodes { $0.isUnreadable || $0.report?.hasBeenLinked == false }
+    if masterDisk?.hasData != true, !unpromotable.isSuperset(of: unchecked) {
+      return disk.hasData ? .follow(master) : .wait(.masterStarting(master))
+    }
+    guard hasQuorum(disk) || silent.isEmpty else { return wait(for: silent[0], isLimited: false) }
+    for rival in peers.keys.distinct where rival != master {
+      guard let theirs = peers[rival]?.disk, beatsMaster(theirs) else { continue }
+      let order = disk.order(to: theirs)
+      // Without proof, the files' times beat Sentinel's arbitrary choice. A cluster makes none.
+      if order == nil, !electsRestartedReplicas, masterDisk == nil {
+        return .wait(.incomparable(rival))
+      }
+      if order == .older || order != .newer && rank(own, disk) < rank(rival, theirs) {
+        return .wait(.newerDisk(rival))
+      }
+    }
+    if let node = silent.first, !timer.hasExpired {
+      return wait(for: node, isLimited: timer.limit != nil)
+    }
+    guard masterDisk != nil || isMasterMarkedDown else {
+      return .wait(.masterReachableByOthers(master))
+    }
+    // A single replica was compared with no other node, so a returning master outranks it.
+    return nodes { $0.disk != nil }.isEmpty ? .follow(master) : .startAsSuccessor(of: master)
+  }
+
+  private func rank(_ node: NodeAddress, _ disk: DiskState) -> (Int, Int64, String) {
+    (outdated.contains(node) ? 0 : 1, disk.modified, node.description)
+  }
+
+  private func wait(for node: NodeAddress, isLimited: Bool) -> StartVerdict {
+    let role = node == master ? "master" : "replica"
+    return .wait(.silent("\(role) \(peers[node]?.silence ?? "\(node)")", isLimited: isLimited))
+  }
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Glibc
+import Platform
+
+/// One run of `guard start`: it collects the facts for each ``StartVerdict``, and carries it out.
+final class NodeStart {
+  private let nodeGuard: NodeGuard
+  private let node: NodeFile
+  private let began = ContinuousClock.now
+  private let server = BeaconServer()
+  private var timer: SilenceTimer
+  /// The history is read only if it is needed, and again if an operator replaces the files.
+  private var lastRead: (of: DiskState, history: WriteHistory?, location: MarkLocation?)?
+  /// The stopped master of a waiting replica, which the override makes its successor.
+  private var awaitedMaster: NodeAddress?
+  private var hasWaited = false
+  private var warnings: Set<String> = []
+
+  init(_ nodeGuard: NodeGuard, silenceLimit: Duration?) {
+    (self.nodeGuard, node) = (nodeGuard, nodeGuard.node)
+    timer = SilenceTimer(limit: silenceLimit)
+  }
+
+  private var overridePath: String { node.inDataDirectory(NodeGuard.overrideName) }
+
+  /// Helps the operator to choose the node with the newest data.
+  var advice: String {
+    let disk = DataFiles(of: node).state
+    var (seconds, parts) = (time_t((lastRead?.history?.last ?? disk.modified) / 1000), tm())
+    gmtime_r(&seconds, &parts)
+    var text = [CChar](repeating: 0, count: 64)
+    let count = strftime(&text, text.count, "%F %T UTC", &parts)
+    let date = String(decoding: text.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    return (disk.hasData ? "This node's last write is from \(date). " : "This node has no data. ")
+      + "To start anyway, which can lose writes, create \(overridePath)."
+  }
+
+  func attempt() async throws -> Attempt {
+    defer { hasWaited = true }
+    // The operator may have corrected a file since the last attempt.
+    let files = DataFiles(of: (try? NodeFile(path: node.path)) ?? node)
+    if unlink(overridePath) == 0 {
+      let message = "Skipping the checks once, because \(overridePath) existed."
+      if let awaitedMaster { try follow(awaitedMaster, files.node) }
+      return finish(message, files, isSuccessor: awaitedMaster != nil)
+    }
+    let unlinkError = errno
+    if access(overridePath, F_OK) == 0, unlinkError != ENOENT {
+      return .waiting("cannot remove \(overridePath): \(String(cString: strerror(unlinkError)))")
+    }
+    do {
+      return try await attempt(nodeGuard.topology(of: files.node), files)
+    } catch let error as NodeGuard.ConfigurationError {
+      if hasWaited { return .waiting("the configuration is invalid (\(error))") }
+      guard !files.node.startsAsMaster else { throw error }
+      return startUnchecked("\(error)", files, master: nil)
+    }
+  }
+
+  private func attempt(_ topology: any GuardedTopology, _ files: DataFiles) async throws -> Attempt
+  {
+    var disk = files.state
+    let situation = try await topology.situation(disk, markAt: lastRead?.location)
+    timer.observe(situation, at: began.duration(to: .now))
+    awaitedMaster = nil
+    switch situation {
+    case .decided(let verdict, let master):
+      return try await perform(verdict, topology, files, master: master)
+    case .masterless(let shard):
+      if shard.own != shard.master { awaitedMaster = shard.master }
+      guard let lastRead, lastRead.of == disk else {
+        let (history, location) = disk.hasData ? files.readHistory() : (nil, nil)
+        self.lastRead = (disk, history, location)
+        return .again
+      }
+      disk.history = lastRead.history
+      if shard.mayListen(after: began.duration(to: .now)) {
+        let beacon = Beacon(disk: disk, clusterNodes: files.node.savedShard)
+        do { try await server.serve(beacon, for: files.node) } catch { warn("\(error)") }
+      }
+      let verdict = shard.verdict(disk, timer, now: HostClock.wallMilliseconds)
+      return try await perform(verdict, topology, files, master: nil)
+    }
+  }
+
+  private func perform(
+    _ verdict: StartVerdict, _ topology: any GuardedTopology, _ files: DataFiles,
+    master identity: NodeIdentity?
+  ) async throws -> Attempt {
+    switch verdict {
+    case .wait(let reason): return .waiting(reason.description)
+    case .promote(let replica, let master):
+      do {
+        try await topology.promote(replica, replacing: master)
+        return .waiting("the guard has asked the servers to promote \(replica)")
+      } catch {
+        return .waiting("\(error)")
+      }
+    case .startUnchanged:
+      keep(files, unlessIn: identity)
+      return finish("Starting as a replica\(node.isCluster ? " or a new node" : "").", files)
+    case .startUnchecked(let reason): return startUnchecked("\(reason).", files, master: identity)
+    case .follow(let master):
+      try follow(master, files.node)
+      keep(files, unlessIn: identity)
+      return finish("Starting as a replica of \(master).", files)
+    case .startAsSuccessor(let master):
+      try follow(master, files.node)
+      keep(files, unlessIn: nil)
+      let message = "Starting to replace master \(master), because this node has the newest data."
+      return finish(message, files, isSuccessor: true)
+    case .startAsMaster(let silent):
+      if files.node.isReplica { try files.node.removeReplicaOf() }
+      for replica in silent {
+        warn("Possible data loss: replica \(replica) did not answer, and may have later writes.")
+      }
+      return finish("Starting as the master, because no replica is known to be ahead.", files)
+    }
+  }
+
+  /// Leaves no mark, so that doctor lists the node as unguarded.
+  private func startUnchecked(_ reason: String, _ files: DataFiles, master: NodeIdentity?)
+    -> Attempt
+  {
+    keep(files, unlessIn: master)
+    files.forgetStop()
+    return .done("Starting as a replica without any check: \(reason)")
+  }
+
+  /// A cluster repoints its nodes itself.
+  private func follow(_ master: NodeAddress, _ node: NodeFile) throws {
+    guard !node.isCluster, !node.follows(master) else { return }
+    do {
+      try node.appendReplicaOf(master)
+    } catch  where node.isReplica {
+      warn("\(error) The node follows its former master until Sentinel repoints it.")
+    }
+  }
+
+  private func keep(_ files: DataFiles, unlessIn master: NodeIdentity?) {
+    let disk = files.state
+    guard disk.hasData, master.map(disk.isContained) != true else { return }
+    do {
+      warn(
+        "Keeping the current data files in \(try files.keep()), in case the master lacks writes.")
+    } catch {
+      warn("\(error)")
+    }
+  }
+
+  private func finish(_ message: String, _ files: DataFiles, isSuccessor: Bool = false) -> Attempt {
+    files.forgetStop()
+    do {
+      try files.node.mark(at: UInt32(clamping: time(nil)), isSuccessor: isSuccessor)
+    } catch {
+      warn("\(error) Unless the file is writable, doctor lists this node as unguarded.")
+    }
+    return .done(message)
+  }
+
+  private func warn(_ text: String) { if warnings.insert(text).inserted { nodeGuard.log(text) } }
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Monitor
+import RESP
+
+extension Servers {
+  /// Asks each node for its report or, if its guard is waiting, for its ``Beacon``.
+  func peers(_ addresses: [NodeAddress], markAt location: MarkLocation?) async
+    -> [NodeAddress: Peer]
+  {
+    let answers: Answers<Peer> = await each(addresses) { address in
+      do {
+        return .running(try await open(address).startReport(markAt: location))
+      } catch let failure as ServerProbe.Failure {
+        guard let beacon = await beacon(at: address, after: failure.cause) else { throw failure }
+        return .waiting(beacon)
+      }
+    }
+    return answers.failures.reduce(into: answers.values) { peers, failure in
+      let text = answers.silence(of: failure.key)
+      peers[failure.key] = failure.value.isFromServer ? .unreadable(text) : .silent(text)
+    }
+  }
+
+  /// Whether a failed query shows that Redis is not running at the address.
+  func isStopped(_ address: NodeAddress, after failure: ProbeFailure?) async -> Bool {
+    guard let failure, failure != .refused else { return failure != nil }
+    return await beacon(at: address, after: failure) != nil
+  }
+
+  private func beacon(at address: NodeAddress, after failure: ProbeFailure) async -> Beacon? {
+    guard case .unreachable = failure else { return nil }
+    let replies = try? await beacons?.ask([[Beacon.command]], at: address)
+    return replies?.first.flatMap(Beacon.init(reply:))
+  }
+}
+
+extension ProbeFailure {
+  /// Whether a server is running, although the query failed.
+  var isFromServer: Bool {
+    switch self {
+    case .authentication, .busy, .malformed, .tls: true
+    case .refused, .timedOut, .unreachable: false
+    }
+  }
+}
+
+extension Servers.Connection {
+  fileprivate func startReport(markAt location: MarkLocation?) async throws -> NodeReport {
+    var report = try await report()
+    // Loading is checked first, so that a load that ends between the replies is not missed.
+    let replies = try await ask([
+      ["INFO", "persistence"], ["INFO", "keyspace"], ["CONFIG", "GET", GuardMark.parameter],
+    ])
+    report.isLoading = replies[0].infoField("loading") != "0"
+    report.hasData = report.isLoading || replies[1].text?.contains("keys=") != false
+    let title = replies[2].elements?.last?.text ?? ""
+    if !report.identity.isMaster, !report.hasReplicated, title.contains(NodeFile.successorMark) {
+      report.isSuccessor = true
+      report.timeSinceContact = .milliseconds(report.identity.uptimeMilliseconds)
+    }
+    guard let location else { return report }
+    let isCluster = location.key != StampKey.name
+    let read = try await ask([
+      isCluster ? ["READONLY"] : ["SELECT", "\(location.database)"], ["PEXPIRETIME", location.key],
+    ])
+    if read[0] == .simple("OK"), let expiry = read[1].integerValue, expiry > 0 {
+      report.timeMark = expiry - StampKey.lifetimeMilliseconds
+    }
+    return report
+  }
+}
