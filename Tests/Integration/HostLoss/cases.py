@@ -7,7 +7,8 @@ from functools import partial
 import cut_off_logout
 import event_check
 import exactly_once
-from guarded_events import GUARDED_EVENTS, LOST_MAJORITY, cold_start, cold_start_with_empty_master
+import guarded_starts
+from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
 from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RESENT, REPEATED, Symptoms
@@ -29,6 +30,24 @@ class Case:
     control_symptom: str | None = None
 
 
+def _starts(plain: Setup) -> Iterator[tuple[str, Case]]:
+    # The servers' own elections are what the guard must keep from losing data.
+    timed = replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS, uses_acls=True)
+    two_hosts, broken_link = guarded_starts.two_hosts_return, guarded_starts.broken_link
+    yield "late replica after a shutdown", Case(partial(two_hosts, late=2, is_clean=True), timed)
+    yield "late replica after a power cut", Case(partial(two_hosts, late=2), timed)
+    yield "late master", Case(partial(two_hosts, late=0), timed)
+    yield "lost tail, TLS", Case(guarded_starts.lost_tail, replace(timed, uses_tls=True))
+    yield "broken link and restart", Case(partial(broken_link, is_clean=True), replace(timed, replicas=1))
+    yield "broken link and crash", Case(partial(broken_link, is_clean=False), replace(timed, replicas=1))
+    yield "override", Case(guarded_starts.forced_start, timed)
+    yield "empty master", Case(guarded_starts.empty_master, plain)
+    yield "broken password file", Case(guarded_starts.broken_password_file, replace(plain, uses_acls=True))
+    if not plain.is_cluster:
+        yield "outdated replicaof", Case(guarded_starts.outdated_replicaof, plain)
+        yield "foreign master", Case(guarded_starts.foreign_master, plain)
+
+
 def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     plain = Setup(mode == "cluster", SERVER_TIMEOUT_MILLISECONDS)
     secured = replace(plain, uses_tls=True, uses_acls=True)
@@ -46,8 +65,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
         yield f"guarded {name}", Case(partial(event_check.check, event), plain)
     yield "guarded clean restart, TLS and ACLs", Case(
         partial(event_check.check, GUARDED_EVENTS["clean restart"]), secured)
-    yield "guarded cold start", Case(cold_start, plain)
-    yield "guarded cold start, empty master", Case(cold_start_with_empty_master, plain)
+    yield from ((f"guarded start, {name}", case) for name, case in _starts(plain))
     if plain.is_cluster:
         yield "guarded crash of two masters", Case(partial(event_check.check, LOST_MAJORITY), plain)
     yield "false alarms", Case(false_alarms, plain)
@@ -89,6 +107,8 @@ QUICK = (
     "sentinel: rolling reboot",
     "sentinel: guarded clean restart, TLS and ACLs",
     "cluster: guarded crash and restart, busy disk",
+    "sentinel: guarded start, late replica after a shutdown",
+    "cluster: guarded start, lost tail, TLS",
     "sentinel: false alarms",
     "cluster: false alarms, asynchronous",
     "sentinel: partition, asynchronous",

@@ -20,6 +20,7 @@ BACKUP = _blocks("backup.md", """
     back_up_master back_up_cluster check_persistence stop_sentinel stop_and_lock_out install_snapshot install_dump
     override_guard start_node start_sentinel count_keys temporary_daemon temporary_status delete_plain_sessions
     log_out_everybody let_in""")
+COLD_START = _blocks("cold-start.md", "check show_reason override")
 NODES = _blocks("nodes.md", """
     stop_new_host install_generated_files prepare_generated_cluster
     start_new_host reset_sentinel check_sentinel list_nodes forget_node add_node promote replace_seed check_health

@@ -3,12 +3,14 @@
 import contextlib
 
 import replacement
+import resp
 import restore
 import topology
 import upgrade
 from debian_lab import SENTINEL_PORT, SERVER_HOSTS, Server, check
 from operator_steps import expect
-from pages import NODES, PATCHING
+from pages import COLD_START, NODES, PATCHING
+from process_lab import poll
 from upgrade_load import TAGS, Load, counter
 
 SPARE_HOST = "10.0.0.5"
@@ -131,4 +133,46 @@ def replace(lab):
         lab.spread_masters()
 
 
-RUNBOOKS = {"patch": patch, "upgrade": upgrade_redis, "restore": restore_backup, "replace": replace}
+def cold_start(lab):
+    """The host that stopped first boots first, and the one that stopped last boots only after writes have resumed."""
+    first, second, last = hosts = [lab.hosts[address] for address in SERVER_HOSTS]
+    keys = [f"{tag}cold" for tag in TAGS]
+
+    def increment():
+        with resp.Connection(lab.socket, timeout=60) as connection:
+            return [connection.call("INCR", key) for key in keys]
+
+    for host in hosts:
+        if host is not last:
+            increment()
+        host.attempt("sudo systemctl poweroff")
+        poll("the end of a shutdown", host.has_ended, seconds=180)
+    first.boot()
+    lab.terminal.repeat(COLD_START.show_reason, SERVER_HOSTS[0], lambda journal: "To start anyway" in journal)
+    for command in ("status", "doctor"):
+        output = lab.app.attempt(f"sudo holdfast {command}")[1]
+        check(f"{command} mentions the guard", "holdfast-force-start" in output, output)
+    second.boot()
+    for key in keys:
+        poll("a write", lambda key=key: topology.ask(lab.socket, "SET", f"{key}:probe", 1), seconds=120)
+    counts = increment()
+    check("two hosts resume with every write", counts == [3] * len(keys), counts)
+    last.boot()
+    lab.spread_masters()
+    lab.app.run(COLD_START.check)
+    lab.check_doctor("the cold start")
+
+
+def remove_package(lab):
+    node = next(node for node in lab.shards[0] if node is not lab.master(0))
+    host, unit = lab.hosts[node.host], lab.unit_of(node)
+    before = host.run(f"systemctl cat {unit}")
+    host.run(f"sudo apt-get -y remove holdfast; sudo systemctl restart {unit}")
+    host.run(f"sudo apt-get -y install ./holdfast_*.deb; sudo systemctl restart {unit}")
+    after = host.run(f"systemctl cat {unit}")
+    check("Redis starts without the package, and is guarded again with it", after == before, after)
+    lab.wait_until_healthy()
+
+
+RUNBOOKS = {"cold-start": cold_start, "remove": remove_package, "patch": patch, "upgrade": upgrade_redis,
+            "restore": restore_backup, "replace": replace}
