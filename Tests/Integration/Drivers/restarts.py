@@ -16,6 +16,7 @@ import traceback
 from pathlib import Path
 
 import generated
+import resp
 import topology
 from cluster_topology import ask
 from topology import HOST, MASTER_NAME, wait_until
@@ -79,9 +80,32 @@ def outdated_replicaof(lab, is_alive):
     for count in range(1, 51):
         assert app(lab, "INCR", "counter") == count
     assert ask(returning, "ROLE")[2] == source, "the replica was repointed, so the writes prove nothing"
+    if is_alive:
+        with topology.connect(lab.socket, timeout=30.0) as connection:
+            (refusal,) = connection.pipeline([("HOLDFAST.DRILL", "PLANNED")])
+        assert "through another replica" in str(refusal), refusal
     lab.kill_master()
     lab.adopt_new_master()
     assert ask(lab.master_port, "GET", "counter") == b"50"
+
+
+def missed_cluster_failover(lab):
+    returning = lab.replica_ports()[1]
+    stop_nodes(lab, [returning])
+    lab.command_failover()
+    wait_until("the former master's link", lambda: ask(lab.shards[0].master, "ROLE")[3:4] == [b"connected"])
+    start_node(lab, returning)
+
+    def has_rejoined():
+        for key in KEYS:
+            with topology.connect(lab.socket, timeout=8.0) as connection:
+                try:
+                    connection.call("RPUSH", key, "value")
+                except (OSError, resp.ErrorReply) as error:
+                    raise AssertionError("a write failed") from error
+        return ask(returning, "ROLE")[2:4] == [lab.replica_ports()[0], b"connected"]
+
+    wait_until("the replica's return", has_rejoined, 60)
 
 
 def first_files(lab):
@@ -173,6 +197,7 @@ def silent_nodes(lab):
 def cases():
     yield "sentinel: chained replica", functools.partial(outdated_replicaof, is_alive=True)
     yield "sentinel: replica of a dead address", functools.partial(outdated_replicaof, is_alive=False)
+    yield "cluster: replica that missed a failover", missed_cluster_failover
     yield "sentinel: first files", first_files
     for mode in ("sentinel", "cluster"):
         yield f"{mode}: silent nodes", silent_nodes
@@ -183,7 +208,8 @@ def cases():
                 yield f"{mode}: reboot, daemon {daemon}", functools.partial(check, loses_tail=False)
 
 
-QUICK = ("sentinel: silent nodes", "sentinel: power cut, daemon killed", "cluster: reboot, daemon stopped")
+QUICK = ("sentinel: chained replica", "sentinel: silent nodes", "sentinel: power cut, daemon killed",
+         "sentinel: reboot, daemon stopped")
 
 
 def passes(name, check):
