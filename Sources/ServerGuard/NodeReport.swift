@@ -23,6 +23,12 @@ struct NodeReport: Sendable {
   var timeMark: Int64?
 
   var isServing: Bool { identity.isMaster && !isLoading }
+
+  /// The role is ignored, because a cluster's replica reports `master` until it has loaded.
+  mutating func markAsSuccessor() {
+    guard !hasReplicated else { return }
+    (isSuccessor, timeSinceContact) = (true, .milliseconds(identity.uptimeMilliseconds))
+  }
 }
 
 /// The answers of several servers to one query.

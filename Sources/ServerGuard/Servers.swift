@@ -22,7 +22,7 @@ struct Servers: Sendable {
       let wasNeverLinked = down < 0 || down > 1_000_000_000
       let hasBeenLinked = !identity.isMaster && !wasNeverLinked
       return NodeReport(
-        identity: identity, hasReplicated: !wasNeverLinked || number("repl_backlog_histlen") != 0,
+        identity: identity, hasReplicated: hasBeenLinked || number("repl_backlog_histlen") != 0,
         hasBeenLinked: hasBeenLinked,
         linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down),
         timeSinceContact: hasBeenLinked

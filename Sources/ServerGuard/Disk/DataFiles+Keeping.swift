@@ -19,7 +19,7 @@ extension DataFiles {
     }
     Self.remove(staging)
     guard mkdir(staging, 0o700) == 0 else { throw failure() }
-    for path in paths + (node.isAppendOnly ? [manifestPath] : []) {
+    for path in pathsWorthKeeping {
       let name = path.split(separator: "/").last ?? ""
       guard link(path, "\(staging)/\(name)") == 0 || errno == ENOENT else { throw failure() }
     }

@@ -12,7 +12,7 @@ struct DataFiles {
   let node: NodeFile
   /// In the order of loading.
   let paths: [String]
-  let manifestPath: String
+  private let manifestPath: String
   private let snapshotPath: String
 
   init(of node: NodeFile) {
@@ -31,6 +31,15 @@ struct DataFiles {
     paths = node.isAppendOnly ? logs : [snapshotPath]
   }
 
+  /// After a full resync, only the snapshot is current until the append-only file is rewritten.
+  var pathsWorthKeeping: [String] {
+    guard node.isAppendOnly else { return paths }
+    let state = state
+    let isSnapshotNewer =
+      state.content != .complete && Self.modified(snapshotPath) ?? 0 > state.modified
+    return paths + [manifestPath] + (isSnapshotNewer ? [snapshotPath] : [])
+  }
+
   var byteCount: Int { paths.compactMap(Self.status).reduce(0) { $0 &+ Int($1.st_size) } }
 
   /// Reads no more than a snapshot's header, so the history is missing.
@@ -43,12 +52,11 @@ struct DataFiles {
     guard let saved = Self.modified(snapshotPath), saved >= state.modified else { return state }
     Self.withBytes(of: snapshotPath) { bytes in
       guard let snapshot = Snapshot(bytes), let began = snapshot.time else { return }
-      state.position = snapshot.position
-      if !node.isAppendOnly { state.modified = began }
+      if !node.isAppendOnly { (state.position, state.modified) = (snapshot.position, began) }
       guard let stop = Self.modified(stopRecordPath), saved >= stop,
         (-1000...Self.stopMillisecondsMax).contains(began - stop)
       else { return }
-      state.content = .complete
+      (state.content, state.position) = (.complete, snapshot.position)
     }
     return state
   }

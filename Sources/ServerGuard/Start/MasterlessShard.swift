@@ -11,7 +11,7 @@ struct MasterlessShard {
   /// The master that the servers name.
   let master: NodeAddress
   /// The shard's other nodes.
-  let peers: [NodeAddress: Peer]
+  private(set) var peers: [NodeAddress: Peer]
   /// Sentinel elects a replica that has not synchronized since its start. A cluster does not.
   let electsRestartedReplicas: Bool
   /// How long after losing its master a replica may still be elected normally.
@@ -33,17 +33,27 @@ struct MasterlessShard {
     nodes { $0.report?.hasBeenLinked == true }.isEmpty || wait >= electionTime / 2
   }
 
+  /// Covers a successor whose mark cannot be written or read.
+  mutating func expect(successor node: NodeAddress) {
+    guard var report = peers[node]?.report, report.hasData else { return }
+    report.markAsSuccessor()
+    peers[node] = .running(report)
+  }
+
   /// - Parameter now: Milliseconds since 1970.
   func verdict(_ disk: DiskState, _ timer: SilenceTimer, now: Int64) -> StartVerdict {
     let needsNoCheck = disk.content == .unused || unpromotable.contains(own)
     if own != master, needsNoCheck || peers[master]?.isUnreadable == true { return .follow(master) }
     let ahead = nodes { $0.report.map { mayBeAhead($0, of: disk, now: now) } == true }
-      .filter { own == master || !unpromotable.contains($0) }
-    if let replica = ahead.first {
-      return promotion(among: ahead, disk, timer).map { .promote($0, replacing: master) }
+    let candidates = ahead.filter { !unpromotable.contains($0) }
+    // No failover would end a wait for the other replicas.
+    let awaited = own == master && !(disk.isRecent && timer.hasExpired) ? ahead : candidates
+    if let replica = awaited.first {
+      return promotion(among: awaited, disk, timer).map { .promote($0, replacing: master) }
         ?? .wait(.replicaMayBeAhead(replica))
     }
-    return own == master ? verdictForMaster(disk, timer) : verdictForReplica(disk, timer)
+    return own == master
+      ? verdictForMaster(disk, timer, despite: ahead) : verdictForReplica(disk, timer)
   }
 
   private func nodes(where condition: (Peer) -> Bool) -> [NodeAddress] {
@@ -64,6 +74,10 @@ struct MasterlessShard {
 
   private func mayBeAhead(_ node: NodeReport, of disk: DiskState, now: Int64) -> Bool {
     if disk.isAhead(of: node, now: now) { return false }
+    // An equal replica takes over sooner than the master loads, unless no election is coming.
+    let position = DiskState.Position(
+      replicationID: node.identity.replicationID, offset: node.identity.offset)
+    if own == master, disk.position == position, node.linkDownTime >= electionTime { return false }
     if node.hasBeenLinked || node.isSuccessor { return true }
     // The node has nothing from this master's last run, but that can still be more than the disk.
     return own == master && !disk.isRecent
@@ -93,7 +107,9 @@ struct MasterlessShard {
     return hasElectionFailed && (silent.isEmpty || timer.hasExpired && hasQuorum(disk)) ? best : nil
   }
 
-  private func verdictForMaster(_ disk: DiskState, _ timer: SilenceTimer) -> StartVerdict {
+  private func verdictForMaster(
+    _ disk: DiskState, _ timer: SilenceTimer, despite ahead: [NodeAddress]
+  ) -> StartVerdict {
     if isFailingOver { return .wait(.failoverInProgress) }
     if let node = nodes(where: \.isUnreadable).first { return wait(for: node, isLimited: false) }
     if hasHiddenReplicas, disk.content != .complete, !disk.isRecent || timer.elapsed < electionTime
@@ -101,10 +117,13 @@ struct MasterlessShard {
       let text = "a replica with replica-announced no cannot be checked"
       return .wait(.silent(text, isLimited: disk.isRecent))
     }
-    let start = StartVerdict.startAsMaster(despite: disk.content == .complete ? [] : silent)
-    if disk.hasData, !electable.isEmpty { return start }
-    if let newer = nodes(where: { $0.disk?.order(to: disk) == .newer }).first {
-      return .wait(.newerDisk(newer))
+    let start = StartVerdict.startAsMaster(despite: disk.content == .complete ? [] : silent + ahead)
+    // One missed answer does not make a replica silent.
+    if disk.hasData, !electable.isEmpty, silent.isEmpty || timer.elapsed > .zero { return start }
+    if let newest = newest(
+      of: peers.compactMapValues(\.disk).filter { $1.order(to: disk) == .newer })
+    {
+      return .wait(.newerDisk(newest))
     }
     guard let node = silent.first else { return start }
     guard disk.isRecent, isMasterConfirmed || hasQuorum(disk) else {
@@ -127,19 +146,22 @@ struct MasterlessShard {
     // the master may have one too, which waits for this node.
     let unchecked = nodes { $0.isUnreadable || $0.report?.hasBeenLinked == false }
     if masterDisk?.hasData != true, !unpromotable.isSuperset(of: unchecked) {
+      if isFailingOver { return .wait(.failoverInProgress) }
       return disk.hasData ? .follow(master) : .wait(.masterStarting(master))
     }
-    guard hasQuorum(disk) || silent.isEmpty else { return wait(for: silent[0], isLimited: false) }
-    for rival in peers.keys.distinct where rival != master {
-      guard let theirs = peers[rival]?.disk, beatsMaster(theirs) else { continue }
-      let order = disk.order(to: theirs)
-      // Without proof, the files' times beat Sentinel's arbitrary choice. A cluster makes none.
-      if order == nil, !electsRestartedReplicas, masterDisk == nil {
-        return .wait(.incomparable(rival))
-      }
-      if order == .older || order != .newer && rank(own, disk) < rank(rival, theirs) {
-        return .wait(.newerDisk(rival))
-      }
+    if let node = silent.first, !hasQuorum(disk), masterDisk?.isRecent != true || !isMasterConfirmed
+    {
+      return wait(for: node, isLimited: false)
+    }
+    let rivals = peers.compactMapValues(\.disk).filter { $0 != master && beatsMaster($1) }
+    // Without proof, the files' times beat Sentinel's arbitrary choice. A cluster makes none.
+    if !electsRestartedReplicas, masterDisk == nil,
+      let rival = rivals.filter({ disk.order(to: $1) == nil }).keys.distinct.first
+    {
+      return .wait(.incomparable(rival))
+    }
+    if let newest = newest(of: rivals.merging([own: disk]) { $1 }), newest != own {
+      return .wait(.newerDisk(newest))
     }
     if let node = silent.first, !timer.hasExpired {
       return wait(for: node, isLimited: timer.limit != nil)
@@ -147,12 +169,19 @@ struct MasterlessShard {
     guard masterDisk != nil || isMasterMarkedDown else {
       return .wait(.masterReachableByOthers(master))
     }
+    guard timer.exceedsGap else { return .wait(.comparing) }
     // A single replica was compared with no other node, so a returning master outranks it.
     return nodes { $0.disk != nil }.isEmpty ? .follow(master) : .startAsSuccessor(of: master)
   }
 
-  private func rank(_ node: NodeAddress, _ disk: DiskState) -> (Int, Int64, String) {
-    (outdated.contains(node) ? 0 : 1, disk.modified, node.description)
+  private func newest(of disks: [NodeAddress: DiskState]) -> NodeAddress? {
+    func rank(_ node: (key: NodeAddress, value: DiskState)) -> (Int, Int64) {
+      (outdated.contains(node.key) ? 0 : 1, node.value.modified)
+    }
+    return disks.sorted { $0.key.description < $1.key.description }.max { first, second in
+      let order = first.value.order(to: second.value)
+      return order == .older || order != .newer && rank(first) < rank(second)
+    }?.key
   }
 
   private func wait(for node: NodeAddress, isLimited: Bool) -> StartVerdict {

@@ -14,6 +14,7 @@ final class NodeStart {
   private var lastRead: (of: DiskState, history: WriteHistory?, location: MarkLocation?)?
   /// The stopped master of a waiting replica, which the override makes its successor.
   private var awaitedMaster: NodeAddress?
+  private var newestPeer: NodeAddress?
   private var hasWaited = false
   private var warnings: Set<String> = []
 
@@ -43,6 +44,7 @@ final class NodeStart {
     if unlink(overridePath) == 0 {
       let message = "Skipping the checks once, because \(overridePath) existed."
       if let awaitedMaster { try follow(awaitedMaster, files.node) }
+      if awaitedMaster != nil { keep(files, unlessIn: nil) }
       return finish(message, files, isSuccessor: awaitedMaster != nil)
     }
     let unlinkError = errno
@@ -67,7 +69,8 @@ final class NodeStart {
     switch situation {
     case .decided(let verdict, let master):
       return try await perform(verdict, topology, files, master: master)
-    case .masterless(let shard):
+    case .masterless(var shard):
+      if let newestPeer { shard.expect(successor: newestPeer) }
       if shard.own != shard.master { awaitedMaster = shard.master }
       guard let lastRead, lastRead.of == disk else {
         let (history, location) = disk.hasData ? files.readHistory() : (nil, nil)
@@ -80,6 +83,7 @@ final class NodeStart {
         do { try await server.serve(beacon, for: files.node) } catch { warn("\(error)") }
       }
       let verdict = shard.verdict(disk, timer, now: HostClock.wallMilliseconds)
+      if case .wait(.newerDisk(let peer)) = verdict { newestPeer = peer }
       return try await perform(verdict, topology, files, master: nil)
     }
   }
@@ -110,10 +114,10 @@ final class NodeStart {
       keep(files, unlessIn: nil)
       let message = "Starting to replace master \(master), because this node has the newest data."
       return finish(message, files, isSuccessor: true)
-    case .startAsMaster(let silent):
+    case .startAsMaster(let replicas):
       if files.node.isReplica { try files.node.removeReplicaOf() }
-      for replica in silent {
-        warn("Possible data loss: replica \(replica) did not answer, and may have later writes.")
+      for replica in replicas {
+        warn("Possible data loss: replica \(replica) may have later writes.")
       }
       return finish("Starting as the master, because no replica is known to be ahead.", files)
     }

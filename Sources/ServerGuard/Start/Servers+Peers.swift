@@ -51,13 +51,15 @@ extension Servers.Connection {
     // Loading is checked first, so that a load that ends between the replies is not missed.
     let replies = try await ask([
       ["INFO", "persistence"], ["INFO", "keyspace"], ["CONFIG", "GET", GuardMark.parameter],
+      ["INFO", "server"],
     ])
     report.isLoading = replies[0].infoField("loading") != "0"
     report.hasData = report.isLoading || replies[1].text?.contains("keys=") != false
     let title = replies[2].elements?.last?.text ?? ""
-    if !report.identity.isMaster, !report.hasReplicated, title.contains(NodeFile.successorMark) {
-      report.isSuccessor = true
-      report.timeSinceContact = .milliseconds(report.identity.uptimeMilliseconds)
+    let clock = replies[3].infoField("server_time_usec").flatMap { Int64($0) } ?? 0
+    let start = clock / 1_000_000 - report.identity.uptimeMilliseconds / 1000
+    if title.contains(NodeFile.successorMark), GuardMark.isCurrent(in: title, startedAt: start) {
+      report.markAsSuccessor()
     }
     guard let location else { return report }
     let isCluster = location.key != StampKey.name

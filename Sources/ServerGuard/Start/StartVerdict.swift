@@ -8,7 +8,7 @@ enum StartVerdict: Equatable {
   /// The guard cannot check this replica for the given reason, and must not keep it from starting.
   case startUnchecked(String)
   case follow(NodeAddress)
-  /// The listed replicas did not answer, and may have later writes.
+  /// The listed replicas are silent or cannot be promoted, and may have later writes.
   case startAsMaster(despite: [NodeAddress])
   /// The node has the newest data. It starts as a replica, and another guard promotes it.
   case startAsSuccessor(of: NodeAddress)
@@ -28,6 +28,7 @@ enum WaitReason: Equatable, CustomStringConvertible {
   case stillFollowed(by: NodeAddress)
   case replicaMayBeAhead(NodeAddress)
   case newerDisk(NodeAddress)
+  case comparing
   case incomparable(NodeAddress)
   /// The text names the node and its failure.
   case silent(String, isLimited: Bool)
@@ -49,6 +50,7 @@ enum WaitReason: Equatable, CustomStringConvertible {
     case .replicaMayBeAhead(let replica):
       "replica \(replica) may have newer data, and no failover has replaced the master yet"
     case .newerDisk(let node): "\(node) has the newest data, so it starts first"
+    case .comparing: "the other guards are comparing their data with this node's"
     case .incomparable(let node):
       "the master does not answer, and the data files do not show whether \(node) is newer"
     case .silent(let node, let isLimited):

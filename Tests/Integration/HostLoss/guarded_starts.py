@@ -81,6 +81,8 @@ def lost_tail(lab: HostLab, settings: list[str]) -> Symptoms:
         # The daemon writes at most one time mark in 10 ms.
         time.sleep(0.02)
     for node in (node for node in lab.nodes if node.host == SERVER_HOSTS[2]):
+        # The other guards must see the node while it loads.
+        node.configure({"key-load-delay": 50_000, "loading-process-events-interval-bytes": 1024})
         node.ask("BGREWRITEAOF")
         node.wait_for_info("aof_rewrite_in_progress:0")
     site.cut_power(*SERVER_HOSTS)

@@ -96,6 +96,34 @@ import Testing
     #expect(isWait(verdict(sentinel(own: 0, [1: .unreadable("")]), log)))
   }
 
+  private func shard(own: Int, _ peers: [Int: Peer]) -> MasterlessShard {
+    MasterlessShard(
+      own: nodes[own], master: nodes[0],
+      peers: Dictionary(uniqueKeysWithValues: peers.map { (nodes[$0], $1) }),
+      electsRestartedReplicas: true, electionTime: .seconds(12))
+  }
+
+  @Test func theWaitForAnUnpromotableReplicaHasALimit() {
+    var shard = shard(own: 0, [1: running("slave") { $0.hasBeenLinked = true }])
+    shard.unpromotable = [nodes[1]]
+    #expect(isWait(verdict(.masterless(shard), log, limit: nil)))
+    #expect(verdict(.masterless(shard), log) == .startAsMaster(despite: [nodes[1]]))
+  }
+
+  @Test func obsoleteAddressesDoNotHoldBackAReplicaThatIsNewerThanItsMaster() {
+    func disk(_ marks: Int64...) -> DiskState {
+      DiskState(content: .log, history: WriteHistory(marks: marks, lastRegistration: 1))
+    }
+    let shard = shard(own: 1, [0: .waiting(Beacon(disk: disk(1))), 3: .silent(""), 4: .silent("")])
+    #expect(verdict(.masterless(shard), disk(1, 2)) == .startAsSuccessor(of: nodes[0]))
+  }
+
+  @Test func theNewestPeerIsPromotedEvenWithoutItsMark() {
+    var shard = shard(own: 0, [1: running("slave")])
+    shard.expect(successor: nodes[1])
+    #expect(verdict(.masterless(shard), log) == .promote(nodes[1], replacing: nodes[0]))
+  }
+
   /// Nodes 3 and 4 are the other masters.
   private func table(of reporter: Int, master: Int = 0) -> ClusterNodeTable {
     ClusterNodeTable(

@@ -28,7 +28,10 @@ extension SimulatedSite {
 
   private mutating func currentVerdict(for node: Int) -> StartVerdict {
     let situation = situation(of: node)
-    nodes[node].timer.observe(situation, at: .seconds(now))
+    // A guard makes several attempts in a step.
+    for time in [now * 1000, now * 1000 + 1] {
+      nodes[node].timer.observe(situation, at: .milliseconds(time))
+    }
     switch situation {
     case .decided(let verdict, _): return verdict
     case .masterless(let shard):
