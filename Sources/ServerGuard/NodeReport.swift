@@ -19,6 +19,8 @@ struct NodeReport: Sendable {
   var hasData = false
   /// Whether it was started to replace the master, and has not synchronized since.
   var isSuccessor = false
+  /// On a cluster, how long ago its master last answered a ping on the bus.
+  var masterSilence: Duration?
   /// See ``WriteHistory``.
   var timeMark: Int64?
 

@@ -86,7 +86,10 @@ struct ClusterStart {
         unpromotable: Set(nodes.filter { !$1.allowsFailover }.keys),
         outdated: Set(nodes.filter { $1.masterID != master.id }.keys),
         isMasterConfirmed: survey.hasMajority,
-        isMasterMarkedDown: views.allSatisfy { $0.isFailed || $0.isSuspected }))
+        isMasterMarkedDown: views.allSatisfy { $0.isFailed || $0.isSuspected },
+        masterSilence: peers.filter { members[$0.key]?.masterID == master.id }.values.compactMap(
+          \.report?.masterSilence
+        ).min()))
   }
 
   /// The other guards' name for this node, so that all of them break a tie alike.

@@ -95,6 +95,9 @@ struct SentinelStart {
     let (records, listed) = (survey.polls.compactMap(\.record), survey.nodes)
     let replicas = survey.polls.flatMap { $0.replicas ?? [] }
     let timeout = Duration.milliseconds(records.map(\.downAfterMilliseconds).max() ?? 0)
+    // A sentinel that has never seen the master counts from its own start.
+    let silence = survey.polls.filter { $0.master == master && $0.record?.runID?.isEmpty == false }
+      .compactMap(\.record?.silentMilliseconds).min()
     return MasterlessShard(
       own: own, master: master, peers: peers.filter { listed.contains($0.key) },
       electsRestartedReplicas: true, electionTime: timeout * 2 + .seconds(2),
@@ -102,6 +105,6 @@ struct SentinelStart {
         replicas.filter { $0.priority == 0 }.map(\.address) + (isPromotable ? [] : [own])),
       hasHiddenReplicas: survey.polls.contains { $0.unannouncedCount > 0 },
       isMasterMarkedDown: records.contains { $0.flags.contains(.objectivelyDown) },
-      isFailingOver: survey.isFailingOver)
+      isFailingOver: survey.isFailingOver, masterSilence: silence.map { .milliseconds($0) })
   }
 }

@@ -7,6 +7,9 @@ import Failover
 /// newest data starts**, and the others stay closed until it is the master. For the same reason,
 /// a node never waits while an older one could be elected.
 struct MasterlessShard {
+  /// An append-only file has a write after this time, including the error of the replicas' reports.
+  private static let syncTime = Duration.seconds(4)
+
   let own: NodeAddress
   /// The master that the servers name.
   let master: NodeAddress
@@ -24,6 +27,8 @@ struct MasterlessShard {
   var isMasterConfirmed = true
   var isMasterMarkedDown = false
   var isFailingOver = false
+  /// How long ago the master last answered another server's ping.
+  var masterSilence: Duration?
 
   var silent: [NodeAddress] { nodes { $0.silence != nil } }
 
@@ -74,6 +79,12 @@ struct MasterlessShard {
 
   private func mayBeAhead(_ node: NodeReport, of disk: DiskState, now: Int64) -> Bool {
     if disk.isAhead(of: node, now: now) { return false }
+    // A master that has outlived a replica's link has saved all that it sent.
+    if own == master, disk.isRecent, node.hasBeenLinked, let masterSilence,
+      node.timeSinceContact ?? .zero >= masterSilence + Self.syncTime
+    {
+      return false
+    }
     // An equal replica takes over sooner than the master loads, unless no election is coming.
     let position = DiskState.Position(
       replicationID: node.identity.replicationID, offset: node.identity.offset)

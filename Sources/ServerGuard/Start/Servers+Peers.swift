@@ -46,12 +46,20 @@ extension ProbeFailure {
 }
 
 extension Servers.Connection {
+  /// In milliseconds since 1970, on the replica's clock.
+  private func lastPongOfMaster() async throws -> Int64? {
+    let text = try await ask([["CLUSTER", "NODES"]]).first?.text ?? ""
+    let lines = text.split(separator: "\n").map { $0.split(separator: " ") }.filter { $0.count > 5 }
+    let masterID = lines.first { $0[2].contains("myself") }?[3]
+    return lines.first { $0[0] == masterID }.flatMap { Int64($0[5]) }
+  }
+
   fileprivate func startReport(markAt location: MarkLocation?) async throws -> NodeReport {
     var report = try await report()
     // Loading is checked first, so that a load that ends between the replies is not missed.
     let replies = try await ask([
       ["INFO", "persistence"], ["INFO", "keyspace"], ["CONFIG", "GET", GuardMark.parameter],
-      ["INFO", "server"],
+      ["INFO", "server"], ["INFO", "cluster"],
     ])
     report.isLoading = replies[0].infoField("loading") != "0"
     report.hasData = report.isLoading || replies[1].text?.contains("keys=") != false
@@ -61,8 +69,11 @@ extension Servers.Connection {
     if title.contains(NodeFile.successorMark), GuardMark.isCurrent(in: title, startedAt: start) {
       report.markAsSuccessor()
     }
+    let isCluster = replies[4].infoField("cluster_enabled") == "1"
+    if isCluster, report.hasBeenLinked, let pong = try await lastPongOfMaster(), pong > 0 {
+      report.masterSilence = max(.zero, .microseconds(clock) - .milliseconds(pong))
+    }
     guard let location else { return report }
-    let isCluster = location.key != StampKey.name
     let read = try await ask([
       isCluster ? ["READONLY"] : ["SELECT", "\(location.database)"], ["PEXPIRETIME", location.key],
     ])

@@ -38,8 +38,9 @@ def _starts(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "late replica after a power cut", Case(partial(two_hosts, late=2), timed)
     yield "late master", Case(partial(two_hosts, late=0), timed)
     yield "lost tail, TLS", Case(guarded_starts.lost_tail, replace(timed, uses_tls=True))
-    yield "broken link and restart", Case(partial(broken_link, is_clean=True), replace(timed, replicas=1))
-    yield "broken link and crash", Case(partial(broken_link, is_clean=False), replace(timed, replicas=1))
+    for name, is_clean in ("restart", True), ("crash", False):
+        yield f"broken link and {name}", Case(
+            partial(broken_link, is_clean=is_clean), replace(timed, replicas=1), NO_DURABILITY)
     yield "override", Case(guarded_starts.forced_start, timed)
     yield "empty master", Case(guarded_starts.empty_master, plain)
     yield "broken password file", Case(guarded_starts.broken_password_file, replace(plain, uses_acls=True))

@@ -59,9 +59,7 @@ def two_hosts_return(lab: HostLab, settings: list[str], late: int, is_clean: boo
     site.write()
     if is_clean:
         site.guards.stop(*site.on(third))
-        site.guards.finish(*[site.guards.begin("stop", node, "--timeout", "1s") for node in lab.nodes
-                             if node.host == first], may_fail=True)
-        lab.shut_down(*site.on(first))
+        site.guards.stop_without_handover(*site.on(first))
     else:
         site.cut_power(first, third)
     site.boot(*(host for host in SERVER_HOSTS if host != SERVER_HOSTS[late]))
@@ -95,18 +93,18 @@ def lost_tail(lab: HostLab, settings: list[str]) -> Symptoms:
 
 def broken_link(lab: HostLab, settings: list[str], is_clean: bool) -> Symptoms:
     """The only replica has stayed up, but lacks the last writes."""
-    site, (master, replica) = Site(lab, [*settings, "durability.minReplicas=0"]), lab.shards[0]
+    site, (master, replica) = Site(lab, settings), lab.shards[0]
     master.configure({"min-replicas-to-write": 0})
     password = replica.ask("CONFIG", "GET", "masterauth")[1]
     replica.ask("CONFIG", "SET", "masterauth", "outdated")
     master.ask("CLIENT", "KILL", "TYPE", "replica")
     site.write()
-    # Without stamps, a crashed master's files must be at least two seconds newer than the replica's last contact.
-    replica.wait_for_info("master_link_down_since_seconds:4")
-    site.write()
+    if not is_clean:
+        # Without stamps, only the time between the two failures shows that the replica is not ahead.
+        replica.wait_for_info("master_link_down_since_seconds:8")
     master.wait_for_info("aof_buffer_length:0")
     if is_clean:
-        lab.shut_down(master)
+        site.guards.stop_without_handover(master)
     else:
         master.kill()
     site.guards.start(master)

@@ -31,9 +31,9 @@ class Guards:
     def begin(self, action: str, node: Server, *options: str) -> Process:
         return self._run(node.host, "guard", action, self.lab.conf_of(node), "--config", self.config, *options)
 
-    def finish(self, *processes: Process, may_fail: bool = False) -> None:
+    def finish(self, *processes: Process) -> None:
         for process in processes:
-            if process.wait(GUARD_SECONDS) and not may_fail:
+            if process.wait(GUARD_SECONDS):
                 raise RuntimeError(f"the guard failed:\n{self.lab.log_of(self._names[process])}")
 
     def expect_wait(self, node: Server, reason: str) -> Process:
@@ -51,6 +51,11 @@ class Guards:
 
     def stop(self, *servers: Server) -> None:
         self.finish(*[self.begin("stop", server) for server in servers if server in self.lab.nodes])
+        self.lab.shut_down(*servers)
+
+    def stop_without_handover(self, *servers: Server) -> None:
+        for process in [self.begin("stop", each, "--timeout", "1s") for each in servers if each in self.lab.nodes]:
+            process.wait(GUARD_SECONDS)
         self.lab.shut_down(*servers)
 
     def start_in_background(self, *servers: Server) -> None:

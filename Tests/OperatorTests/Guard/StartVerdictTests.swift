@@ -110,6 +110,15 @@ import Testing
     #expect(verdict(.masterless(shard), log) == .startAsMaster(despite: [nodes[1]]))
   }
 
+  @Test func aMasterThatOutlivedTheLinkStartsWithoutTimeMarks() {
+    let replica = running("slave") { ($0.hasBeenLinked, $0.timeSinceContact) = (true, .seconds(9)) }
+    var shard = shard(own: 0, [1: replica])
+    shard.masterSilence = .seconds(8)
+    #expect(isWait(verdict(.masterless(shard), log)))
+    shard.masterSilence = .seconds(1)
+    #expect(verdict(.masterless(shard), log) == .startAsMaster(despite: []))
+  }
+
   @Test func obsoleteAddressesDoNotHoldBackAReplicaThatIsNewerThanItsMaster() {
     func disk(_ marks: Int64...) -> DiskState {
       DiskState(content: .log, history: WriteHistory(marks: marks, lastRegistration: 1))

@@ -143,7 +143,11 @@ import Testing
       holders.contains { $0.contains(write) }
     }
     var faults: [String] = []
-    if !end.isServing, !isMixed || run(recovery, on: start, guardian: .released).isServing {
+    // An empty replica waits for its master, whose released guard waits for that replica.
+    let isIntact = !holders.contains(where: \.isEmpty)
+    if !end.isServing,
+      !isMixed || isIntact && run(recovery, on: start, guardian: .released).isServing
+    {
       faults.append("writes do not resume: \(end.nodes.map(\.reason))")
     }
     guard !lost.isEmpty else { return faults }
