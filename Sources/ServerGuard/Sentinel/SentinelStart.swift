@@ -96,7 +96,7 @@ struct SentinelStart {
     let replicas = survey.polls.flatMap { $0.replicas ?? [] }
     let timeout = Duration.milliseconds(records.map(\.downAfterMilliseconds).max() ?? 0)
     // A sentinel that has never seen the master counts from its own start.
-    let silence = survey.polls.filter { $0.master == master && $0.record?.runID?.isEmpty == false }
+    let silence = survey.polls.filter { $0.master == master && $0.record?.runID != nil }
       .compactMap(\.record?.silentMilliseconds).min()
     return MasterlessShard(
       own: own, master: master, peers: peers.filter { listed.contains($0.key) },

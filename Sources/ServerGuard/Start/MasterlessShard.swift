@@ -128,7 +128,8 @@ struct MasterlessShard {
       let text = "a replica with replica-announced no cannot be checked"
       return .wait(.silent(text, isLimited: disk.isRecent))
     }
-    let start = StartVerdict.startAsMaster(despite: disk.content == .complete ? [] : silent + ahead)
+    let isCertain = disk.content == .complete && (isMasterConfirmed || silent.count < peers.count)
+    let start = StartVerdict.startAsMaster(despite: isCertain ? [] : silent + ahead)
     // One missed answer does not make a replica silent.
     if disk.hasData, !electable.isEmpty, silent.isEmpty || timer.elapsed > .zero { return start }
     if let newest = newest(
@@ -140,7 +141,6 @@ struct MasterlessShard {
     guard disk.isRecent, isMasterConfirmed || hasQuorum(disk) else {
       return wait(for: node, isLimited: false)
     }
-    let isCertain = disk.content == .complete && (isMasterConfirmed || silent.count < peers.count)
     return timer.hasExpired || isCertain && timer.exceedsGap
       ? start : wait(for: node, isLimited: isCertain || timer.limit != nil)
   }

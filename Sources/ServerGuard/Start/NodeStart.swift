@@ -116,6 +116,8 @@ final class NodeStart {
       return finish(message, files, isSuccessor: true)
     case .startAsMaster(let replicas):
       if files.node.isReplica { try files.node.removeReplicaOf() }
+      // A silent replica may have replaced this master.
+      if !replicas.isEmpty { keep(files, unlessIn: nil) }
       for replica in replicas {
         warn("Possible data loss: replica \(replica) may have later writes.")
       }
@@ -147,7 +149,7 @@ final class NodeStart {
     guard disk.hasData, master.map(disk.isContained) != true else { return }
     do {
       warn(
-        "Keeping the current data files in \(try files.keep()), in case the master lacks writes.")
+        "Keeping the current data files in \(try files.keep()), in case a resync replaces them.")
     } catch {
       warn("\(error)")
     }

@@ -9,7 +9,7 @@ struct SilenceTimer {
   /// How long to wait for silent nodes; nil for no limit.
   let limit: Duration?
   private(set) var elapsed = Duration.zero
-  private var current: (silent: [NodeAddress], since: Duration)?
+  private var current: (silent: [NodeAddress], isConfirmed: Bool, since: Duration)?
 
   init(limit: Duration?) { self.limit = limit }
 
@@ -18,7 +18,12 @@ struct SilenceTimer {
 
   mutating func observe(_ situation: StartSituation, at now: Duration) {
     guard case .masterless(let shard) = situation else { return self = Self(limit: limit) }
-    if current?.silent != shard.silent { current = (shard.silent, now) }
+    // A host that confirms the master has just booted, and its own node may be about to answer.
+    if current?.silent != shard.silent
+      || shard.silent.count > 1 && current?.isConfirmed != shard.isMasterConfirmed
+    {
+      current = (shard.silent, shard.isMasterConfirmed, now)
+    }
     elapsed = now - (current?.since ?? now)
   }
 }

@@ -18,7 +18,8 @@ extension SimulatedSite {
     case nil: return
     case .wait(let reason): return nodes[node].reason = reason
     case .promote(let replica, _): return isCluster ? promote(replica.port - 1) : elect(node)
-    case .startAsMaster: return launch(node, following: node)
+    case .startAsMaster(despite: []): return launch(node, following: node)
+    case .startAsMaster: launch(node, following: node)
     case .startUnchanged, .startUnchecked: launch(node)
     case .follow(let master): launch(node, following: master.port - 1)
     case .startAsSuccessor(let master): launch(node, following: master.port - 1, isSuccessor: true)
@@ -118,7 +119,7 @@ extension SimulatedSite {
       master: isMaster(index) ? nil : Self.address(node.view.master))
     identity.uptimeMilliseconds = Int64(now - node.since) * 1000
     let silence = Duration.seconds(now - (node.contact ?? node.since))
-    let isSuccessor = node.isSuccessor && node.stream == nil
+    let isSuccessor = node.isSuccessor && node.contact == nil
     return NodeReport(
       identity: identity, hasReplicated: node.stream != nil, hasBeenLinked: node.contact != nil,
       linkDownTime: silence, timeSinceContact: node.contact != nil || isSuccessor ? silence : nil,
@@ -146,6 +147,8 @@ extension SimulatedSite {
     for other in nodes.indices where nodes[other].phase == .running && reaches(node, other) {
       tables[Self.address(other)] = table(of: other)
     }
+    // On a host that is alone, the guards hold back the other shards' masters too.
+    guard (0..<3).count(where: { reaches(node, $0) }) >= 2 else { return tables }
     for (id, host) in zip(10..., voterHosts) where reaches(node, host) {
       tables[Self.address(id)] = table(of: id, voters[host], isFailed: marksDown(host))
     }

@@ -163,7 +163,7 @@ struct SimulatedSite {
   mutating func promote(_ node: Int) {
     lastNumber += 1
     (nodes[node].view, nodes[node].stream) = (View(epoch: lastNumber, master: node), lastNumber)
-    (nodes[node].contact, nodes[node].isLinkBroken) = (nil, false)
+    (nodes[node].contact, nodes[node].isLinkBroken, nodes[node].isSuccessor) = (nil, false, false)
     voters[node] = nodes[node].view
     discarded.formUnion(lost)
     gossip()
@@ -204,6 +204,8 @@ struct SimulatedSite {
       nodes[node].phase == .running && reaches(host, node) && node != voters[host].master
         && nodes[node].contact.map { lostAt - $0 <= 10 * Self.timeoutSeconds } ?? !isCluster
     }
+    // A guard notices a node's start before Sentinel has connected to it and read its state.
+    .filter { nodes[$0].since < now }
     let ordered = prefersLast ? candidates.reversed() : candidates
     if let best = ordered.max(by: { offset(of: $0) < offset(of: $1) }) { promote(best) }
   }
@@ -240,7 +242,8 @@ struct SimulatedSite {
   private mutating func write(to master: Int) {
     let (replicas, time) = (linked(to: master), Int64(now) * 1000)
     if master == isolated { return nodes[master].log.append(Write(mark: time + 9)) }
-    guard voters[master].master == master, (0..<3).count(where: { reaches(master, $0) }) >= 2,
+    guard voterHosts.contains(where: { $0 != isolated }), voters[master].master == master,
+      (0..<3).count(where: { reaches(master, $0) }) >= 2,
       !replicas.isEmpty || nodes.count == 2
     else { return }
     let isNew = registeredStream != nodes[master].stream

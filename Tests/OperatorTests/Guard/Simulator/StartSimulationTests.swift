@@ -90,7 +90,9 @@ import Testing
   @Test(arguments: [false, true], [1, 2])
   func randomSchedules(isCluster: Bool, replicaCount: Int) {
     var coverage = Coverage()
-    for seed in TestRun.seeds(1...(TestRun.isFull ? 600 : 100), exploring: 5000) {
+    for seed in TestRun.seeds(
+      1...(TestRun.isFull ? 600 : 100), regressions: [450, 54_904_171_346_010], exploring: 5000)
+    {
       var random = SeededGenerator(seed: seed)
       var site = Site(isCluster: isCluster, replicaCount: replicaCount)
       (site.prefersLast, site.hasCrowdedVoters) = (random.oneIn(2), random.oneIn(3))
@@ -150,19 +152,17 @@ import Testing
     {
       faults.append("writes do not resume: \(end.nodes.map(\.reason))")
     }
-    guard !lost.isEmpty else { return faults }
-    if !isMixed, !lost.isSubset(of: end.kept) { faults.append("a write was destroyed") }
+    let guarded = start.nodes.filter { $0.guardian == .current }.flatMap(\.log)
+    if !lost.intersection(guarded).isSubset(of: end.kept) { faults.append("a write was destroyed") }
+    // A released guard lets an outdated replica run, which Sentinel may elect.
+    guard !lost.isEmpty, !isMixed else { return faults }
     // With two replicas, a write is on one disk only if another disk has lost it.
     let redundant = lost.filter { write in holders.count { $0.contains(write) } >= holders.count - 1
     }
-    if !isMixed, holders.count == 3, !redundant.isEmpty { faults.append("a write was lost") }
+    if holders.count == 3, !redundant.isEmpty { faults.append("a write was lost") }
     var (excess, other) = (redundant, start)
     other.prefersLast.toggle()
-    for guardian: Site.Guard in isMixed ? [.absent, .released] : [.absent] {
-      for site in [start, other] {
-        excess.subtract(run(recovery, on: site, guardian: guardian).lost)
-      }
-    }
+    for site in [start, other] { excess.subtract(run(recovery, on: site, guardian: .absent).lost) }
     return faults + (excess.isEmpty ? [] : ["the guard lost a write that survives without it"])
   }
 }
