@@ -704,13 +704,16 @@ _holdfast_guard_start() {
     repeating_flags=()
     non_repeating_flags=(--version -h --help)
     repeating_options=()
-    non_repeating_options=(--config)
+    non_repeating_options=(--config --wait)
     __holdfast_offer_flags_options 1
 
     # Offer option value completions
     case "${prev}" in
     '--config')
         __holdfast_add_completions -f
+        return
+        ;;
+    '--wait')
         return
         ;;
     esac

@@ -73,7 +73,7 @@ function __holdfast_parse_tokens -S
             __holdfast_parse_subcommand 0 'version' 'h/help'
             switch $unparsed_tokens[1]
             case 'start'
-                __holdfast_parse_subcommand 1 'config=' 'version' 'h/help'
+                __holdfast_parse_subcommand 1 'config=' 'wait=' 'version' 'h/help'
             case 'stop'
                 __holdfast_parse_subcommand 1 'config=' 'timeout=' 'version' 'h/help'
             end
@@ -323,6 +323,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "h
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard" -eq 1' -fa 'stop' -d 'Hand over a node\'s master role before it stops.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard start" -eq 1' -F
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard start" config' -l 'config' -d 'A file from \'holdfast init\', for the addresses and logins. (default: the daemon\'s)' -rF
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard start" wait' -l 'wait' -d 'How long to wait for a node that does not answer: from 1s to 1d, or \'forever\'.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard start" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard start" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard stop" -eq 1' -F

@@ -488,6 +488,7 @@ _holdfast_guard_start() {
     local -ar arg_specs=(
         ':redis.conf:_files'
         '--config[A file from '\''holdfast init'\'', for the addresses and logins. (default\: the daemon'\''s)]:path:_files'
+        '--wait[How long to wait for a node that does not answer\: from 1s to 1d, or '\''forever'\''.]:duration:'
         '--version[Show the version.]'
         '(-h --help)'{-h,--help}'[Show help information.]'
     )
