@@ -4,6 +4,7 @@ import Gateway
 import Monitor
 import Platform
 import Proxy
+import Settings
 
 /// Saves the masters' history when it changes, and checks what a new master has kept of it.
 struct HistoryKeeper {
@@ -44,7 +45,9 @@ struct HistoryKeeper {
   private func look(for writes: ConfirmedWrites, after timeline: FailoverTimeline) async
     -> ConfirmedWrites.Finding
   {
-    guard let master = timeline.newAddress, !writes.marks.isEmpty || timeline.history == .broken
+    // Without stamps, a broken history is the only sign that an empty node was promoted.
+    let isInDoubt: Bool = timeline.history == .broken && daemon.live.current.durability.exactlyOnce
+    guard let master = timeline.newAddress, !writes.marks.isEmpty || isInDoubt
     else { return .inconclusive }
     repeat {
       if let replies = await daemon.monitor.replies(to: writes.queries, at: master),
