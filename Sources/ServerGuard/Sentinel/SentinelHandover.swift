@@ -19,13 +19,14 @@ struct SentinelHandover {
   private let replicas: Answers<Servers.Connection>
   /// The replicas that the leader might select.
   private let candidates: [NodeAddress]
+  private let listed: [ReplicaRecord]
   private let hasUnannounced: Bool
   /// The leader's name for this node.
   private let formerMaster: NodeAddress?
 
   init(from master: NodeAddress, ledBy poll: SentinelPoll, _ topology: SentinelGuard) async throws {
     let listed = (poll.replicas ?? []).filter { !$0.flags.contains(.subjectivelyDown) }
-    self.topology = topology
+    (self.topology, self.listed) = (topology, listed)
     self.master = try await topology.nodes.connect(to: master)
     leader = try await topology.sentinels.connect(to: poll.address)
     replicas = await topology.nodes.connect(to: listed.map(\.address))
@@ -46,6 +47,12 @@ struct SentinelHandover {
       }
       guard await replica.catchesUp(with: identity) else {
         return "replica \(address) is not in sync"
+      }
+      if let node = try? await replica.report().identity,
+        let problem = SwitchoverChecks.chainProblem(
+          of: node, at: address, among: listed, master: (master.address, identity))
+      {
+        return problem
       }
     }
     return nil
