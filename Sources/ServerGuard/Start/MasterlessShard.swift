@@ -101,8 +101,11 @@ struct MasterlessShard {
   {
     // One guard acts: the master's, or else the first of those that wait.
     let waiting = (nodes { $0.disk != nil } + [own]).distinct
+    // Without a vote, a silent master may still be running. Time marks show that its writes need
+    // a replica, so that it acknowledges none.
+    let mayReplaceSilent = isMasterMarkedDown && (isMasterConfirmed || disk.history != nil)
     let isResponsible =
-      waiting.contains(master) ? own == master : own == waiting.first && isMasterMarkedDown
+      waiting.contains(master) ? own == master : own == waiting.first && mayReplaceSilent
     let reports = ahead.compactMap { peers[$0]?.report }
     let highest = reports.map(\.identity.offset).max()
     let best = ahead.first {

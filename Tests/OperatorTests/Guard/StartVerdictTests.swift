@@ -133,6 +133,14 @@ import Testing
     #expect(verdict(.masterless(shard), log) == .promote(nodes[1], replacing: nodes[0]))
   }
 
+  @Test func aSilentMasterWithAsynchronousWritesIsReplacedOnlyByAVote() {
+    var shard = shard(own: 2, [0: .silent(""), 1: running("slave") { $0.markAsSuccessor() }])
+    shard.isMasterMarkedDown = true
+    #expect(verdict(.masterless(shard), log) == .promote(nodes[1], replacing: nodes[0]))
+    shard.isMasterConfirmed = false
+    #expect(isWait(verdict(.masterless(shard), log)))
+  }
+
   /// Nodes 3 and 4 are the other masters.
   private func table(of reporter: Int, master: Int = 0) -> ClusterNodeTable {
     ClusterNodeTable(

@@ -72,6 +72,20 @@ import Testing
   }
 
   @Test(arguments: [false, true], orders)
+  func aHostThatStayedUpResumesWithEitherOfTheOthers(isCluster: Bool, order: [Int]) {
+    for variant in 0..<16 {
+      var site = Site(isCluster: isCluster, replicaCount: 2)
+      site.hasCrowdedVoters = variant & 4 != 0
+      for (index, host) in order.prefix(2).enumerated() {
+        site.apply(variant & 1 << index == 0 ? .shutDown(host) : .powerCut([host: 1]))
+        site.apply(.pass(seconds: index == 0 ? 12 : 90))
+      }
+      let end = run(boots([order[variant / 8]], gap: 60), on: site)
+      #expect(end.isServing && end.lost.isEmpty, "variant \(variant)")
+    }
+  }
+
+  @Test(arguments: [false, true], orders)
   func theLongestTailSurvivesAPowerCut(isCluster: Bool, tails: [Int]) {
     let cut = Event.powerCut([0: tails[0], 1: tails[1], 2: tails[2]])
     let events = [cut] + boots(0..<3, gap: 9) + [.pass(seconds: 21)]
