@@ -88,7 +88,7 @@ extension History {
   ///     durability.
   ///   - mayLackReplicas: the fault leaves fewer replicas than replicated writes wait for.
   ///   - mayRefuse: for want of a master within their time, requests may have been answered
-  ///     `NOMASTER`, and those under way when it was lost `UNCERTAIN` or `UNREPLICATED`.
+  ///     `NOMASTER`, and those in flight when it was lost `UNCERTAIN` or `UNREPLICATED`.
   ///   - longest: the longest that any request may have waited.
   func verify(
     at node: Node, excused: [TimeSpan] = [], mayLackReplicas: Bool = false,
@@ -224,7 +224,7 @@ extension EventRecorder {
   }
 
   /// Sentinel may replace the node it has just promoted, though it lives (a sentinel that restarts
-  /// its count of a master's silence takes it for down at once). That loses asynchronous writes.
+  /// its count of a master's silence marks it as down early). That loses asynchronous writes.
   /// Returns the time from the promotion to the last switch, if it happened.
   func secondFailover(after first: Node) -> [TimeSpan] {
     let isOther: (SentinelEvent) -> Bool = {
