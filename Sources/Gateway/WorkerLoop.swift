@@ -62,6 +62,7 @@ final class WorkerLoop: ReactorWork {
     self.report = report
     worker = Worker(configuration: configuration.proxy)
     let statistics = shared.statistics
+    if configuration.proxy.isExactlyOnce { worker.share(shared.versionReads) }
     worker.host.acknowledgesRevocations = true
     worker.host.rememberLogout = { [recent = shared.revocations.recent] in
       recent.add($0, isExplicit: $1)

@@ -11,6 +11,7 @@ package final class SessionContext: Sendable {
   let tombstone: [UInt8]
   let pendingEpochs: PendingEpochs
   let events: RevocationEvents
+  let reads: VersionReads?
 
   /// Creates the context for a configuration.
   package convenience init(_ configuration: SessionConfiguration) {
@@ -18,7 +19,10 @@ package final class SessionContext: Sendable {
   }
 
   /// A context in which pending logouts apply, whatever epochs the master has.
-  package init(_ configuration: SessionConfiguration, pendingEpochs: PendingEpochs) {
+  package init(
+    _ configuration: SessionConfiguration, pendingEpochs: PendingEpochs, reads: VersionReads? = nil
+  ) {
+    self.reads = reads
     self.pendingEpochs = pendingEpochs
     self.configuration = configuration
     keys = SessionKeys(prefix: configuration.prefix, isCluster: configuration.isCluster)

@@ -153,6 +153,10 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// pass null as its reply to restart the command.
   package var isOutdated: Bool { work.isOutdated }
 
+  /// Whether a master has changed since the required version was checked. An unsent write must then
+  /// be answered with a null. Unlike with ``isOutdated``, a reply that has arrived stays valid.
+  package var needsVersionCheck: Bool { work.needsVersionCheck }
+
   /// The handle of the current session, which changes when the command follows a successor. Check
   /// it against this host's pending revocations before every call. Nil if the command names no
   /// session.

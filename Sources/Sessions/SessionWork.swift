@@ -25,6 +25,7 @@ protocol SessionWork: Sendable {
   mutating func continuesIfRevoked() -> Bool
   mutating func masterChanged()
   var isOutdated: Bool { get }
+  var needsVersionCheck: Bool { get }
   /// The session that it currently applies to.
   var target: SessionTarget? { get }
   /// The session that a logout keeps.
@@ -41,6 +42,7 @@ protocol SessionWork: Sendable {
 
 extension SessionWork {
   mutating func expect(_ hints: SessionHints) {}
+  var needsVersionCheck: Bool { false }
   mutating func receivedLead(_ reply: UnsafeRawBufferPointer) {}
   var learned: SessionHint? { nil }
   mutating func failed(_ word: ErrorWord?) -> SessionStep? { nil }

@@ -87,6 +87,7 @@ final class Runner {
   var isAlone = true
   var random = SystemRandomNumberGenerator()
   private(set) var last: SessionOperation?
+  var reads: VersionReads?
   private(set) var hints = SessionHints()
   private(set) var calls: [RedisCall] = []
   private(set) var confirmations = 0
@@ -116,7 +117,7 @@ final class Runner {
   func run(_ arguments: [[UInt8]]) throws -> SessionReply {
     let wrapper: [[UInt8]] = selector.map { [bytes("session.in"), bytes($0)] } ?? []
     let words: [[UInt8]] = wrapper + [bytes("session.") + arguments[0]] + arguments.dropFirst()
-    let context = SessionContext(configuration, pendingEpochs: pendingEpochs)
+    let context = SessionContext(configuration, pendingEpochs: pendingEpochs, reads: reads)
     let parsed = RequestArguments.withView(of: words) {
       SessionOperation.parse($0, context, unixSeconds: unixSeconds, random: &random)
     }

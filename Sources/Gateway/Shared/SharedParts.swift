@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import NIOCore
 import Proxy
+import Sessions
 
 /// The state shared by all workers. Each part does its own locking.
 struct SharedParts: Sendable {
@@ -27,6 +28,8 @@ struct SharedParts: Sendable {
   let statistics: HostStatistics
   /// Shared because the open file limit applies to the whole process.
   let descriptors: DescriptorReserve
+  /// Shared because an app may read a session on one connection and write it on another.
+  let versionReads = VersionReads()
 
   /// - Parameter group: The event loops that handle TLS.
   init(

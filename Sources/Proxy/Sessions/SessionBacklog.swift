@@ -6,6 +6,7 @@ struct SessionBacklog {
   private(set) var context: SessionContext
   /// Cached facts about recently used sessions.
   private(set) var hints = SessionHints()
+  var reads: VersionReads? { didSet { reconfigure(sessions) } }
   private(set) var waiters: [(ClientID, UInt64)] = []
   /// Compressed data of clients' next commands, each with its command's number.
   private var packed: [ClientID: (command: UInt64, data: StoredData)] = [:]
@@ -49,7 +50,7 @@ struct SessionBacklog {
 
   mutating func reconfigure(_ configuration: SessionConfiguration) {
     sessions = configuration
-    context = SessionContext(configuration, pendingEpochs: pendingEpochs)
+    context = SessionContext(configuration, pendingEpochs: pendingEpochs, reads: reads)
   }
 
   mutating func learn(_ hint: SessionHint) { hints.learn(hint) }

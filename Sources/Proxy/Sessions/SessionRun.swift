@@ -83,6 +83,14 @@ final class SessionRun {
   /// Whether its call builds on steps that the current master may lack.
   var isOutdated: Bool { origin.operation?.isOutdated ?? false }
 
+  /// Whether its call is a write that must not be sent before its version is checked again.
+  var needsVersionCheck: Bool {
+    call?.isWrite == true && origin.operation?.needsVersionCheck == true
+  }
+
+  /// Whether its call is answered with a null instead of being sent.
+  var mustRebuildCall: Bool { isOutdated || needsVersionCheck }
+
   /// Whether it scans all keys.
   var isKeyspaceScan: Bool { operation?.isKeyspaceScan ?? false }
 

@@ -97,7 +97,7 @@ final class SessionRunner: WorkerComponent {
       ? linkAmongLargeCalls(client, position, run, call) : link ?? upstream.sessionLink(of: client)
     guard let link = chosen, upstream.isOpen(link), client.deferred.count == 0,
       upstream.maySend(upstream.effect(ofNext: call, in: run), of: client),
-      upstream.checkSessionLease(for: run)
+      upstream.checkSessionLease(for: run), backlog.reads == nil || !run.needsVersionCheck
     else {
       upstream.expectResumption(of: client)
       // This keeps the client's later commands from overtaking the call.
@@ -204,7 +204,7 @@ final class SessionRunner: WorkerComponent {
           advance(client, position, .error(ErrorReply.noMaster(reason)))
           continue
         }
-        if run.isOutdated {
+        if run.mustRebuildCall {
           advance(client, position, .null)
         } else {
           sendCall(client, position, run, call)
@@ -216,6 +216,7 @@ final class SessionRunner: WorkerComponent {
   /// Restarts scans, whose cursors are invalid on a new master.
   func masterReplaced(_ upstream: Upstream) {
     backlog.masterChanged(at: now)
+    if upstream.view.generation > 1 { backlog.reads?.masterChanged(at: now) }
     guard clusterCalls == nil else {
       for client in clients.all {
         for run in client.sessionRuns.all { run.shardMasterChanged(upstream) }
@@ -378,4 +379,9 @@ final class SessionRunner: WorkerComponent {
   func queueActivation(_ activation: Activation, of client: Client) {
     backlog.queueActivation(activation, linkChoice: client.linkChoice % configuration.linksPerGroup)
   }
+}
+
+extension Worker {
+  /// Protects `VERSION` against the reuse of a version that any of the host's workers has read.
+  package func share(_ reads: VersionReads) { sessions.backlog.reads = reads }
 }

@@ -149,6 +149,10 @@ struct SessionGet: Procedure {
     hint = plain?.hint(
       followed.stored, record, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
       flow.epochs.global)
+    // Without a new hint, this worker has already read or written the version.
+    if let digest = hint?.content?.digest {
+      context.reads?.record(followed.stored, version: record.version, digest: digest, at: now)
+    }
     return decode(record.data) { data in
       fields(
         data: data, version: .integer(record.version), user: record.user,
@@ -200,6 +204,9 @@ struct SessionGet: Procedure {
     }
     let stored = StoredData(
       bytes: answer.bytes(2) ?? [], expandedBytes: answer.integer(3).map { Int($0) })
+    context.reads?.record(
+      followed.stored, version: answer[4].clampedInteger ?? 0, digest: stored.digest,
+      at: flow.nowMilliseconds)
     var more: [SessionReply.Field] = []
     if options.isFull {
       more = zip(["created", "seen", "absolute", "authenticated", "ip", "meta"], 6...).map {

@@ -153,7 +153,10 @@ struct SessionRegenerate: Procedure {
   private mutating func read(_ answer: ScriptAnswer, hasCheckedFormerLock: Bool) -> SessionStep {
     if isRevoked { return giveUp(.reply(.noSession)) }
     switch answer.word {
-    case .ok: return SessionCopy(answer, request).map { prepare($0) } ?? .unexpected
+    case .ok:
+      guard let copy = SessionCopy(answer, request) else { return .unexpected }
+      // A skipped version fails the commit, and the next attempt reports the conflict.
+      return skipIfDiscarded(request.condition.version, of: followed.stored) { $0.prepare(copy) }
     case .none: return giveUp(.reply(.noSession))
     case .moved:
       guard followed.follow(answer) else {

@@ -101,6 +101,8 @@ struct SessionSet: Procedure {
   private var writtenVersion: Int64?
   /// The current call does not check the history, so it must be rebuilt instead of retried.
   private(set) var isOutdated = false
+  /// The ``VersionReads/changeCount`` when ``version`` was last checked.
+  private var checkedChangeCount: Int?
 
   init(
     _ target: SessionTarget, _ context: SessionContext, nonce: [UInt8], _ data: StoredData,
@@ -120,6 +122,10 @@ struct SessionSet: Procedure {
   var target: SessionTarget? { followed }
   var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }
 
+  var needsVersionCheck: Bool {
+    version != nil && flow.outcome == nil && checkedChangeCount != context.reads?.changeCount
+  }
+
   mutating func expect(_ hints: SessionHints) {
     known = hints[followed.stored]
     flow.epochs = Epochs(user: known?.user, global: hints.globalEpoch)
@@ -128,6 +134,10 @@ struct SessionSet: Procedure {
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
     beganMilliseconds = now
     baseVersion = version ?? known?.content?.version
+    if let version, let reads = context.reads {
+      checkedChangeCount = reads.changeCount
+      if reads.isInDoubt(followed.stored, version: version, at: now) { return runScript(now) }
+    }
     guard context.pendingEpochs.isEmpty else { return runScript(now) }
     let global = flow.epochs.global
     guard followed.hops == 0, let known, let content = known.content, global.layout == .braces
@@ -204,7 +214,7 @@ struct SessionSet: Procedure {
   }
 
   mutating func received(_ answer: RESPValue, nowMilliseconds now: Int64) -> SessionStep {
-    if isOutdated { return startOver(now) }
+    if isOutdated || needsVersionCheck && answer == .null { return startOver(now) }
     switch stage {
     case .comparing(var read):
       guard case .live(let record, let ttl) = read.receive(answer, nowMilliseconds: now),
@@ -293,7 +303,10 @@ struct SessionSet: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    guard baseVersion == nil else { return write(heldUntil: nil) }
+    guard baseVersion == nil else {
+      checkedChangeCount = context.reads?.changeCount
+      return skipIfDiscarded(version, of: followed.stored) { $0.write(heldUntil: nil) }
+    }
     return readLayoutIfNeeded { work in
       let (key, field) = (work.keys.session(work.followed.stored), bytes("version"))
       let call: RedisCall =
@@ -367,6 +380,7 @@ struct SessionSet: Procedure {
     let found = StoredData(
       bytes: answer.bytes(1) ?? [], expandedBytes: answer.integer(2).map { Int($0) })
     let (session, context) = (followed.stored, context)
+    context.reads?.record(session, version: current, digest: found.digest, at: flow.nowMilliseconds)
     switch merge?.apply(to: found, of: session, context) {
     case .write(let merged):
       (data, digest, version, baseVersion) = (merged, merged.digest, current, current)

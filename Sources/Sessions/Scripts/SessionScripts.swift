@@ -92,6 +92,17 @@ enum SessionScript {
     Fragment.load + Fragment.requireLive
       + "return {'OK', tonumber(s.version), unpack(call('HMGET', key, 'data', 'size'))}")
 
+  /// Raises the version above `ARGV[1]`. The two zeros invalidate cached state (see ``write``).
+  static let skipVersion = Script(
+    movable: "skip-version",
+    """
+    local version, skipped = tonumber(redis.call('HGET', KEYS[1], 'version')), tonumber(ARGV[1])
+    if version and version <= skipped then
+      redis.call('HSET', KEYS[1], 'version', string.format('00%.0f', skipped + 1))
+    end
+    return {'OK'}
+    """)
+
   /// Sets the lifetimes and `META`; an empty argument changes nothing. Returns the TTL, whether the
   /// address matches, the user and the absolute deadline.
   static let change = Script(

@@ -84,6 +84,9 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "logout during a partition", Case(
         cut_off_logout.check, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))
     yield "paused daemon", Case(exactly_once.paused_daemon, plain)
+    for name, is_in_flight in ("during", True), ("after", False):
+        yield f"discarded version {name} a failover", Case(
+            partial(exactly_once.discarded_version, is_in_flight=is_in_flight), plain)
     yield "discarded job", Case(exactly_once.discarded_job, plain)
     for name, check, symptom in (("discarded increment", exactly_once.discarded_increment, NOT_RESENT),
                                  ("unanswered DEL", exactly_once.unanswered_delete, LOCKED_TWICE),

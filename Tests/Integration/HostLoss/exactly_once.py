@@ -119,6 +119,38 @@ def discarded_increment(lab: HostLab, settings: list[str]) -> Symptoms:
     return oracle.symptoms(stop_and_check(lab, [app]), app.clients, crashes=1)
 
 
+def discarded_version(lab: HostLab, settings: list[str], is_in_flight: bool) -> Symptoms:
+    """A host reads a session version that the failover discards, and that another host's write then reuses."""
+    reader, writer, lost = (App(lab, [*settings, "sessions.database=0"]) for _ in range(3))
+    _warm_up(reader, writer, lost)
+
+    def create() -> list[tuple[bytes, bytes]]:
+        created = writer.call("SESSION.CREATE", "first")[0]
+        return [(created, key) for key in lab.first_master.ask("KEYS", "session:*")]
+
+    session, key = poll("a session on the first shard", create, 0.01)[0]
+    stale_write = resp.encode("SESSION.SET", session, "stale", "VERSION", 2)
+    with lost.connect() as doomed, reader.connect() as connection:
+        lab.network.cut([MASTER_HOST], SERVER_HOSTS)
+        doomed.send(resp.encode("SESSION.SET", session, "discarded"))
+        _wait_for_write(lambda: reader.call("SESSION.GET", session)[1] == 2)
+        lost.daemon.process.kill()
+        if is_in_flight:
+            connection.send(stale_write)
+            _wait_for_write(lambda: lab.first_master.ask("HGET", key, "data") == b"stale")
+        lab.isolate(MASTER_HOST)
+        with frozen(reader.daemon.process):
+            wait_for_promotion(lab)
+            expect(writer.call("SESSION.SET", session, "kept", "VERSION", 1) == 2, "the version was not reused")
+        if not is_in_flight:
+            _warm_up(reader)
+            connection.send(stale_write)
+        reply = connection.reply()
+    if writer.call("SESSION.GET", session)[0] != b"kept":
+        return {LOST: "a write with a discarded version replaced an acknowledged one"}
+    return {} if str(reply).startswith("CONFLICT") else {WRONG_REPLY: repr(reply)}
+
+
 def discarded_job(lab: HostLab, settings: list[str]) -> Symptoms:
     """A failover discards a push and the blocked worker's pop. The worker gets the job once."""
     web, workers = App(lab, settings), App(lab, settings)

@@ -84,7 +84,7 @@ struct Retries: UpstreamComponent {
     if command.due.tries == 0 { recordWait(command) }
     if command.due.kind == .keysScan { return upstream.keysScanner.restartKeys(client, on: link) }
     if command.due.kind == .sessionCall,
-      client.sessionRuns[command.due.position]?.isOutdated == true
+      client.sessionRuns[command.due.position]?.mustRebuildCall == true
     {
       releaseBudget(command)
       upstream.delegate?.sessionCallOutdated(client, command.due.position)
