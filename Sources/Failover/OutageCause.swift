@@ -57,7 +57,7 @@ extension TrackerStatus {
       return "Start the servers that are down. If a node does not start, its guard may be holding "
         + "it back: `journalctl -u \(unit)` on its host shows why. If the wait does not end, "
         + "create the file holdfast-force-start in the data directory of the node with the newest "
-        + "data. See guides/cold-start.md."
+        + "data; writes that it lacks are then lost. See guides/cold-start.md."
     case .masterIsReplica(let node, let name):
       return "The sentinels name \(node) as the master, but it is a replica, as after a restart "
         + "with an outdated `replicaof`. They replace it after about 30 s. To do that now, send "

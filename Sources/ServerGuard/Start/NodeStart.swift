@@ -149,7 +149,8 @@ final class NodeStart {
     guard disk.hasData, master.map(disk.isContained) != true else { return }
     do {
       warn(
-        "Keeping the current data files in \(try files.keep()), in case a resync replaces them.")
+        "Keeping the current data files in \(try files.keep()), in place of any earlier ones. "
+          + "If the master lacks writes, see guides/cold-start.md.")
     } catch {
       warn("\(error)")
     }
