@@ -27,7 +27,7 @@ struct ClusterGuard: GuardedTopology {
     while peers.count < ClusterNodeTable.nodesMax,
       let start = ClusterStart(saved: saved, running: running, waiting: waiting)
     {
-      let new = start.members.keys.filter { peers[$0] == nil }
+      let new = (start.unattached + start.members.keys).filter { peers[$0] == nil }
       guard !new.isEmpty else { return start.situation(peers, timeout: .milliseconds(timeout)) }
       for (address, peer) in await nodes.peers(new, markAt: location) {
         peers[address] = peer

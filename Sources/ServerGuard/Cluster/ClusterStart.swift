@@ -12,6 +12,8 @@ struct ClusterStart {
   let master: ClusterNode
   /// The shard's other nodes.
   private(set) var members: [NodeAddress: ClusterNode] = [:]
+  /// Stopped nodes of no known shard. A master that was replaced while it was down is one of them.
+  private(set) var unattached: [NodeAddress] = []
 
   /// Returns nil if the node belongs to no shard with slots.
   init?(
@@ -27,8 +29,9 @@ struct ClusterStart {
     (self.own, self.saved, self.running, self.tables) = (own, saved, running, tables)
     let master = Self.successor(of: former, among: lines.filter { !$0.slots.isEmpty })
     self.master = master
-    let shard = saved.ownShard + lines.filter { $0.masterID == master.id } + [master]
-    for id in Set(shard.map(\.id)).subtracting([own.id]).sorted() {
+    let shard = saved.ownShard + (related + [saved]).flatMap { $0.shard(of: master.id) }
+    let shardIDs = Set(shard.map(\.id))
+    for id in shardIDs.union(saved.unattached.map(\.id)).subtracting([own.id]).sorted() {
       let known = lines.filter { $0.id == id }
       // A node may not know the address under which others reach it.
       let addresses = known.compactMap(\.address) + tables.keys.distinct
@@ -38,7 +41,11 @@ struct ClusterStart {
       guard !hasLeft, let address = answering ?? known.compactMap(\.address).first,
         answering != nil || members[address] == nil
       else { continue }
-      members[address] = table?.myself ?? known.first
+      if shardIDs.contains(id) || table?.ownMaster != nil {
+        members[address] = table?.myself ?? known.first
+      } else if table == nil {
+        unattached.append(address)
+      }
     }
   }
 
@@ -55,12 +62,16 @@ struct ClusterStart {
 
   var survey: ClusterSurvey { ClusterSurvey(own: master, saved: saved, tables: running) }
 
-  /// - Parameter answers: Those of ``members``.
+  /// - Parameter answers: Those of ``members`` and ``unattached``.
   func situation(_ answers: [NodeAddress: Peer], timeout: Duration) -> StartSituation {
     var peers: [NodeAddress: Peer] = [:]
     for (address, node) in members {
       let isSame = tables[address]?.myself?.id ?? node.id == node.id
       peers[address] = isSame ? answers[address] : .silent("\(address) has lost its nodes.conf")
+    }
+    // A shard of three nodes must not pass for one of two.
+    if peers.count < 2, let address = unattached.first(where: { answers[$0]?.silence != nil }) {
+      peers[address] = answers[address]
     }
     let ownAddress = self.ownAddress
     let named = master.id == own.id ? ownAddress : members.first { $1.id == master.id }?.key
@@ -74,7 +85,9 @@ struct ClusterStart {
       return .decided(verdict ?? .follow(named), master: report.identity)
     }
     // If all of its slots were migrated, the node's data is not that master's.
-    let isRelated = saved.nodes.first { $0.id == master.id }.map(saved.ownShard.contains) ?? true
+    let isRelated =
+      saved.nodes.first { $0.id == master.id }.map((saved.ownShard + saved.unattached).contains)
+      ?? true
     guard isRelated else { return .decided(.startUnchanged) }
     let nodes = members.merging([ownAddress: own]) { $1 }
     let views = running.values.filter { $0.myself?.slots.isEmpty == false }
@@ -105,18 +118,5 @@ extension ClusterNode {
 
   fileprivate func sharedSlotCount(_ other: Self) -> Int {
     slots.intersection(other.slots).slotCount
-  }
-}
-
-extension ClusterNodeTable {
-  /// The reporting node or its master, if that has slots.
-  var ownMaster: ClusterNode? {
-    let id = myself.map { $0.masterID ?? $0.id }
-    return nodes.first { $0.id == id && !$0.slots.isEmpty }
-  }
-
-  /// ``ownMaster`` and its replicas.
-  var ownShard: [ClusterNode] {
-    ownMaster.map { master in [master] + nodes.filter { $0.masterID == master.id } } ?? []
   }
 }

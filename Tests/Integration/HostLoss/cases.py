@@ -36,7 +36,8 @@ def _starts(plain: Setup) -> Iterator[tuple[str, Case]]:
     two_hosts, broken_link = guarded_starts.two_hosts_return, guarded_starts.broken_link
     yield "late replica after a shutdown", Case(partial(two_hosts, late=2, is_clean=True), timed)
     yield "late replica after a power cut", Case(partial(two_hosts, late=2), timed)
-    yield "late master", Case(partial(two_hosts, late=0), timed)
+    yield "late master after a shutdown", Case(partial(two_hosts, late=0, is_clean=True), timed)
+    yield "late master after a power cut", Case(partial(two_hosts, late=0), timed)
     yield "lost tail, TLS", Case(guarded_starts.lost_tail, replace(timed, uses_tls=True))
     for name, is_clean in ("restart", True), ("crash", False):
         yield f"broken link and {name}", Case(

@@ -159,6 +159,7 @@ extension SimulatedSite {
     -> ClusterNodeTable
   {
     let view = view ?? nodes[reporter].view
+    let host = reporter < 10 ? reporter : voterHosts[reporter - 10]
     return ClusterNodeTable(
       nodes: (Array(nodes.indices) + [10, 11]).map { id in
         var line = ClusterNode(id: "\(id)", address: Self.address(id))
@@ -168,7 +169,9 @@ extension SimulatedSite {
         } else if id >= 10 {
           line.slots = SlotSet(id..<id + 1)
         } else {
-          line.masterID = "\(view.master)"
+          let master =
+            id == reporter || host >= nodes.count ? view.master : nodes[host].announced[id]
+          line.masterID = master == id ? nil : "\(master)"
         }
         return line
       })

@@ -35,6 +35,8 @@ struct SimulatedSite {
     var guardian = Guard.current
     var phase = Phase.running
     var view = View()
+    /// The master of each node, as that node last announced it on the cluster's bus.
+    var announced = [0, 0, 0]
     var log = [Write(mark: 1, isRegistration: true)]
     /// The replication ID, which a start forgets.
     var stream: Int? = 0
@@ -127,7 +129,8 @@ struct SimulatedSite {
     case .heal: isolated = nil
     case .eraseDisk(let node): nodes[node].log = []
     case .restoreOldData(let node): nodes[node].log = Array(nodes[node].log.prefix(2))
-    case .restoreFirstRole(let node): nodes[node].view = View()
+    case .restoreFirstRole(let node):
+      (nodes[node].view, nodes[node].announced) = (View(), [0, 0, 0])
     case .pass(let seconds): for _ in 0..<seconds / Self.stepSeconds { step() }
     }
   }
@@ -178,6 +181,11 @@ struct SimulatedSite {
     }
     gossip()
     if let host = nodes.indices.first(where: { hasMajority($0, where: marksDown) }) { elect(host) }
+    for node in nodes.indices where nodes[node].phase == .running {
+      for other in nodes.indices where nodes[other].phase == .running && reaches(node, other) {
+        nodes[node].announced[other] = nodes[other].view.master
+      }
+    }
     replicate()
     for master in nodes.indices.filter(isMaster) { write(to: master) }
   }

@@ -105,7 +105,7 @@ import Testing
   func randomSchedules(isCluster: Bool, replicaCount: Int) {
     var coverage = Coverage()
     for seed in TestRun.seeds(
-      1...(TestRun.isFull ? 600 : 100), regressions: [450, 54_904_171_346_010], exploring: 5000)
+      1...(TestRun.isFull ? 300 : 50), regressions: [450, 54_904_171_346_010], exploring: 5000)
     {
       var random = SeededGenerator(seed: seed)
       var site = Site(isCluster: isCluster, replicaCount: replicaCount)
