@@ -32,8 +32,8 @@ struct MasterlessShard {
 
   var silent: [NodeAddress] { nodes { $0.silence != nil } }
 
-  /// Whether the guard may serve its ``Beacon``. Daemons start a fast failover to a replica that has
-  /// stayed up only while the stopped nodes refuse connections.
+  /// Whether the guard may serve its ``Beacon``. Daemons start a fast failover to a replica that
+  /// has stayed up only while the stopped nodes refuse connections.
   func mayListen(after wait: Duration) -> Bool {
     nodes { $0.report?.hasBeenLinked == true }.isEmpty || wait >= electionTime / 2
   }
