@@ -78,6 +78,12 @@ struct MasterlessShard {
   }
 
   private func mayBeAhead(_ node: NodeReport, of disk: DiskState, now: Int64) -> Bool {
+    var node = node
+    // If every replica has stayed up, one has all acknowledged writes. A failover is then faster
+    // than loading a master that has only a few unacknowledged ones more.
+    if peers.count > 1, peers.values.allSatisfy({ $0.report?.hasBeenLinked == true }) {
+      node.timeMark = nil
+    }
     if disk.isAhead(of: node, now: now) { return false }
     // A master that has outlived a replica's link has saved all that it sent.
     if own == master, disk.isRecent, node.hasBeenLinked, let masterSilence,

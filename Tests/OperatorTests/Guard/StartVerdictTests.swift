@@ -141,6 +141,13 @@ import Testing
     #expect(isWait(verdict(.masterless(shard), log)))
   }
 
+  @Test func anUnreplicatedTailDoesNotPreventAnOrdinaryFailover() {
+    let disk = DiskState(content: .log, history: WriteHistory(marks: [1, 2], lastRegistration: 1))
+    let behind = running("slave") { ($0.hasBeenLinked, $0.timeMark) = (true, 1) }
+    #expect(isWait(verdict(.masterless(shard(own: 0, [1: behind, 2: behind])), disk)))
+    #expect(!isWait(verdict(.masterless(shard(own: 0, [1: behind, 2: .silent("")])), disk)))
+  }
+
   /// Nodes 3 and 4 are the other masters.
   private func table(of reporter: Int, master: Int = 0) -> ClusterNodeTable {
     ClusterNodeTable(
