@@ -6,6 +6,8 @@ import Testing
 
 /// The cases that `SimulatedSite` does not model. Node 0 is the master of nodes 1 and 2.
 @Suite struct StartVerdictTests {
+  enum Replica: CaseIterable { case silent, empty, restarted, live }
+
   private let nodes = (1...5).map { NodeAddress(host: "10.0.0.\($0)", port: 6379) }
   private let log = DiskState(content: .log)
 
@@ -171,6 +173,63 @@ import Testing
     let all = Dictionary(
       uniqueKeysWithValues: (0..<3).map { (nodes[$0], peers[$0] ?? .silent("")) })
     return verdict(start.situation(all, timeout: .seconds(4)), disk)
+  }
+
+  /// The second replica has more data.
+  private func peers(_ replicas: Replica...) -> [Int: Peer] {
+    var peers: [Int: Peer] = [:]
+    for (index, state) in zip(1..., replicas) where state != .silent {
+      peers[index] = running("slave") {
+        ($0.hasReplicated, $0.hasBeenLinked) = (state == .live, state == .live)
+        ($0.identity.offset, $0.linkDownTime) = (UInt64(index), .seconds(10))
+        $0.hasData = state != .empty
+      }
+    }
+    return peers
+  }
+
+  private func startsAsMaster(_ situation: StartSituation, _ content: DiskState.Content) -> Bool {
+    guard case .startAsMaster = verdict(situation, DiskState(content: content), limit: nil) else {
+      return false
+    }
+    return true
+  }
+
+  @Test(arguments: Replica.allCases, Replica.allCases)
+  func withSentinel(first: Replica, second: Replica) {
+    let (peers, states) = (peers(first, second), Set([first, second]))
+    for follows in [nil, 1] {
+      let situation = sentinel(own: 0, follows: follows, peers)
+      #expect(startsAsMaster(situation, .empty) == (states == [.empty]))
+      // Waiting for a silent replica would let Sentinel elect the restarted one.
+      #expect(startsAsMaster(situation, .log) == (!states.contains(.live) && states != [.silent]))
+    }
+    let replaced = sentinel(own: 0, named: [0, 1, 1], peers.merging([1: running("master")]) { $1 })
+    #expect(verdict(replaced, log) == .follow(nodes[1]))
+    for undecided in [[], [0], [1], [0, 1], [0, 0, 1]] {
+      #expect(isWait(verdict(sentinel(own: 0, named: undecided, peers), log)))
+    }
+  }
+
+  @Test(arguments: Replica.allCases, Replica.allCases)
+  func onACluster(first: Replica, second: Replica) throws {
+    let (peers, states) = (peers(first, second), Set([first, second]))
+    let answers = [nodes[1]: peers[1] ?? .silent(""), nodes[2]: peers[2] ?? .silent("")]
+    for masters in [[3], [3, 4]] {
+      let tables = (masters + peers.keys).map { (nodes[$0], table(of: $0)) }
+      let start = try #require(
+        ClusterStart(saved: table(of: 0), running: Dictionary(uniqueKeysWithValues: tables)))
+      #expect(start.survey.hasMajority == (masters.count == 2))
+      let early = start.situation(answers, timeout: .seconds(5))
+      let isCold = states.isSubset(of: [.empty, .restarted])
+      #expect(startsAsMaster(early, .empty) == (states == [.empty]))
+      #expect(startsAsMaster(early, .log) == isCold)
+      guard !isCold else { continue }
+      #expect(isWait(verdict(early, log, limit: nil)))
+      let late = verdict(start.situation(answers, timeout: .seconds(4)), log, limit: nil)
+      let promotion = StartVerdict.promote(nodes[second == .live ? 2 : 1], replacing: nodes[0])
+      #expect(states.contains(.silent) ? isWait(late) : late == promotion)
+    }
   }
 
   @Test func anEmptyMasterIsReplacedByAReplicaWithData() throws {
