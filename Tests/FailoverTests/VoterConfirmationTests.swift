@@ -68,6 +68,24 @@ import Testing
     #expect(!driver.view.isConfirmationOverdue, "no worker asks any longer")
   }
 
+  /// The third sentinel may lead a failover that the others have not heard of.
+  @Test(arguments: [false, true]) func aMajorityThatReturnsWaitsForTheLeader(isThirdBack: Bool) {
+    var driver = TrackerDriver.withReplicas()
+    driver.lose(2)
+    driver.lose(3)
+    func pass(_ milliseconds: Int64, answering sentinels: [Int]) {
+      driver.pass(milliseconds, tick: 100) { driver in
+        request(&driver)
+        for sentinel in sentinels { driver.idle(sentinel) }
+      }
+    }
+    pass(1000, answering: [1])
+    pass(500, answering: isThirdBack ? [1, 2, 3] : [1, 2])
+    #expect((driver.view.confirmedMilliseconds > .min) == isThirdBack)
+    pass(1000, answering: [1, 2])
+    #expect(driver.view.confirmedMilliseconds > .min)
+  }
+
   // MARK: Cluster
 
   /// Whether a request is confirmed for the shard of node 0, whose replica is node 3.
