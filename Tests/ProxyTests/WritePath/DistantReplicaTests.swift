@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import TestSupport
+import Testing
+
+@testable import Failover
+@testable import Proxy
+
+/// Replicas that take longer to acknowledge than one round of the barrier lasts.
+@Suite struct DistantReplicaTests {
+  @Test(arguments: [false, true], ["WAIT", "2", "ALL", "IN-SYNC"])
+  func aReplicaCountsOnceItHasTheWrite(isCluster: Bool, mode: String) {
+    for seed in TestRun.seeds(1...4, exploring: 200) {
+      var random = SimulationRandom(state: seed)
+      let (shard, lag) = (LaggingShard(isCluster: isCluster), Int64(random.number(7...24) * 10))
+      shard.lags = [1: random.pick([0, lag]), 2: lag]
+      let (first, second, reply) =
+        mode == "WAIT"
+        ? ("SET a 1", "WAIT 2 2000", ":2")
+        : ("HOLDFAST.DURABILITY REPLICATED REPLICAS \(mode) TIMEOUT 2000", "SET a 1", "+OK")
+      #expect(shard.rig.send(shard.client, first).count == 1)
+      #expect(shard.send(second, for: lag) == [], "HOLDFAST_SEED=\(seed)")
+      #expect(shard.run(for: 200) == [reply], "HOLDFAST_SEED=\(seed)")
+    }
+  }
+}
