@@ -59,6 +59,10 @@ failover:
   # because it may lack recent logouts.
   #sessionLeaseMilliseconds: 5000
 
+  # Stop waiting for a slow replica, and switch over from a slow master. Use the same value on
+  # every host.
+  #avoidSlowNodes: true
+
 durability:
   # Acknowledge a write only when the replicas have it. Use this with two replicas per master.
   #mode: replicated

@@ -220,6 +220,8 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var usesFastFailover = false
   /// Whether `failover.repointReplicas` is on.
   package var repointsReplicas = false
+  /// Whether `failover.avoidSlowNodes` is on.
+  package var avoidsSlowNodes = false
   /// `failover.hostLossMilliseconds`.
   package var hostLossMilliseconds: Int64 = 0
   /// How many dedicated connections this host may open to one master.

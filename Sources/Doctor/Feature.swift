@@ -11,7 +11,7 @@ package enum DeploymentKind: Sendable {
 /// A part of the recommended setup. `holdfast init`, doctor, the demo and the example files all
 /// take its settings and permissions from here.
 package enum Feature: Sendable, CaseIterable {
-  case fastFailover, repointing, hostLoss, durability, exactlyOnce
+  case fastFailover, repointing, hostLoss, slowNodes, durability, exactlyOnce
 
   /// In-sync durability needs a replica to promote, and another to confirm writes afterward.
   package static let durabilityReplicasMin = 2
@@ -28,7 +28,7 @@ package enum Feature: Sendable, CaseIterable {
   /// The settings that turn it on.
   package var settings: [(key: String, value: String)] {
     switch self {
-    case .fastFailover, .repointing, .exactlyOnce: [(key, "true")]
+    case .fastFailover, .repointing, .slowNodes, .exactlyOnce: [(key, "true")]
     // Once lost hosts are replaced quickly, a long silence means that the process hangs.
     case .hostLoss:
       [
@@ -50,6 +50,7 @@ package enum Feature: Sendable, CaseIterable {
     case .fastFailover: "failover.fastFailover"
     case .repointing: "failover.repointReplicas"
     case .hostLoss: "failover.hostLossMilliseconds"
+    case .slowNodes: "failover.avoidSlowNodes"
     case .durability: "durability.mode"
     case .exactlyOnce: "durability.exactlyOnce"
     }
@@ -60,7 +61,7 @@ package enum Feature: Sendable, CaseIterable {
     switch self {
     case .hostLoss: .fastFailover
     case .exactlyOnce: .durability
-    case .fastFailover, .repointing, .durability: nil
+    case .fastFailover, .repointing, .slowNodes, .durability: nil
     }
   }
 
@@ -85,6 +86,9 @@ package enum Feature: Sendable, CaseIterable {
     case (.fastFailover, .cluster):
       return [Permission("EVAL", ["return 1", "0"]), .clusterFailover, maintenance]
     case (.repointing, .sentinel): return [Permission("REPLICAOF", ["localhost", "invalid"])]
+    case (.slowNodes, .cluster): return [.clusterFailover, maintenance]
+    case (.slowNodes, .sentinel):
+      return [Self.fastFailover, .repointing].flatMap { $0.permissions(in: kind) }
     case (.hostLoss, _):
       return [
         Permission("PING"), Permission("ROLE"), Permission("CLIENT LIST", ["TYPE", "master"]),
@@ -125,7 +129,8 @@ package enum Feature: Sendable, CaseIterable {
 extension [Feature] {
   /// The commands that these features send, each once.
   package func permissions(in kind: DeploymentKind) -> [Permission] {
-    let pauses = kind != .single && contains(.fastFailover)
+    let pauses =
+      kind != .single && (contains(.fastFailover) || kind == .sentinel && contains(.slowNodes))
     return flatMap { $0.permissions(in: kind) }.withoutDuplicates + (pauses ? [.clientPause] : [])
   }
 }
@@ -142,6 +147,7 @@ extension DeploymentFacts {
       case .fastFailover: usesFastFailover
       case .repointing: repointsReplicas
       case .hostLoss: usesFastFailover && hostLossMilliseconds > 0
+      case .slowNodes: avoidsSlowNodes
       case .durability: isDurabilityReplicated
       case .exactlyOnce: isDurabilityReplicated && isExactlyOnce
       }

@@ -8,6 +8,8 @@ package enum MonitorEvent: Sendable, Equatable {
   /// A reply, an announcement, a worker's report or a tick.
   case observed(TrackerEvent)
   case hostLoss(HostLossEvent)
+  /// Sent only if slow nodes are avoided.
+  case nodeSpeeds(NodeSpeeds)
   /// This sentinel accepted the `SENTINEL FAILOVER` that this host sent at this time.
   case failoverAccepted(by: NodeAddress, sentAt: Int64)
 }

@@ -7,6 +7,8 @@ protocol ControlLoop {
   associatedtype Snapshot: StatusSource
 
   var snapshot: Snapshot { get }
+  /// The view of each shard.
+  var views: [MasterView] { get }
   var isFailingOver: Bool { get }
   /// The time until the next tick.
   var tickMilliseconds: Int64 { get }

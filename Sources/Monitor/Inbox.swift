@@ -14,6 +14,7 @@ final class Inbox: Sendable {
     /// This sentinel accepted the `SENTINEL FAILOVER` that was sent at this time.
     case failoverAccepted(by: NodeAddress, sentAt: Int64)
     case hostLoss(HostLossEvent)
+    case nodeSpeeds(NodeSpeeds)
     case cluster(ClusterEvent)
     case clusterNote(ClusterNote)
     /// `CLUSTER FAILOVER` is about to be sent to this replica.
@@ -58,7 +59,7 @@ final class Inbox: Sendable {
         state.hasTick = true
       case .event(.sentinelPolled), .event(.sentinelFailed), .event(.subscribed),
         .event(.subscriptionLost), .event(.nodeProbed), .event(.nodeFailed), .event(.nodeClosed),
-        .event(.waitChanged), .cluster, .hostLoss:
+        .event(.waitChanged), .cluster, .hostLoss, .nodeSpeeds:
         state.items.append(item)
       }
     }

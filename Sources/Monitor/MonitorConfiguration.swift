@@ -90,6 +90,10 @@ package struct MonitorConfiguration: Sendable {
   package var whenHopeless: WhenHopeless
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
+  /// Whether writes stop waiting for a slow replica, and a slow master is replaced.
+  package var avoidsSlowNodes = false
+  /// Called on the monitor's loop when a node becomes slow or recovers. Must not block.
+  package var onSlowNode: @Sendable (NodeAddress, _ isSlow: Bool) -> Void = { _, _ in }
   /// How many commands apps have sent. An idle host pings the masters less often.
   package var commandCount: @Sendable () -> UInt64 = { 0 }
   /// Whether writes wait until the sentinels have confirmed a promotion.

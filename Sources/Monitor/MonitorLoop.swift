@@ -74,6 +74,7 @@ struct MonitorLoop: ControlLoop {
 
   var snapshot: Snapshot { Snapshot(tracker: tracker, availability: availability) }
 
+  var views: [MasterView] { [tracker.view] }
   var isFailingOver: Bool { pace == .failover }
 
   /// The time until the next tick.
@@ -104,6 +105,7 @@ struct MonitorLoop: ControlLoop {
       guard configuration.repointsReplicas else { return }
       handle(.failoverAccepted(by: sentinel, sentAt: sentAt), now, &tasks)
     case .hostLoss(let event): handle(.hostLoss(event), now, &tasks)
+    case .nodeSpeeds(let speeds): handle(.nodeSpeeds(speeds), now, &tasks)
     case .cluster, .clusterNote, .switchoverRequested: break
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {

@@ -14,6 +14,7 @@ package final class TopologyMonitor: Sendable {
   private let onNote: @Sendable (TrackerNote) -> Void
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
   let inbox = Inbox()
+  private let sampler: NodeSampler
   /// Answers a worker that asks for an up-to-date view.
   private let barrier: ReadBarrier
   private let turnContinuation: AsyncStream<Void>.Continuation
@@ -38,6 +39,7 @@ package final class TopologyMonitor: Sendable {
     self.onView = onView
     self.onNote = onNote
     self.onTimeline = onTimeline
+    sampler = NodeSampler(configuration, group, inbox)
     barrier = ReadBarrier(on: group.next()) { [inbox] in
       // This request does not concern a particular generation.
       inbox.post(.linkReported(LinkReport(generation: 0, event: .wasQuiet)))
@@ -91,6 +93,7 @@ package final class TopologyMonitor: Sendable {
         if loop.isFailingOver, !wasFailingOver { notifiedAt = now }
         if now - notifiedAt >= Self.notifyMilliseconds {
           notifiedAt = now
+          sampler.watch(loop.views, &tasks)
           turnContinuation.yield()
         }
       }
@@ -130,7 +133,16 @@ package final class TopologyMonitor: Sendable {
   }
 
   /// The tracker's current status.
-  package var status: TrackerStatus { lastSnapshot.withLock { $0 }?.status ?? TrackerStatus() }
+  package var status: TrackerStatus {
+    var status = lastSnapshot.withLock { $0 }?.status ?? TrackerStatus()
+    status.layout?.slowNodes = nodeSpeeds.slow.sorted { $0.description < $1.description }
+    return status
+  }
+
+  package var nodeSpeeds: NodeSpeeds { sampler.speeds }
+
+  /// Samples all nodes frequently for the next 15 seconds, even if this host is idle.
+  package func requestNodeSpeeds() { sampler.request() }
 
   /// Calls `answered` in the loop's next iteration, and never if the loop hangs.
   package func checkLiveness(_ answered: @escaping @Sendable () -> Void) {

@@ -287,6 +287,14 @@ extension KeyTable {
         + "guides/host-loss.md in the manual."
     ),
     Field(
+      "avoidSlowNodes", \.avoidsSlowNodes, .flag,
+      "Stop waiting for a slow replica while a healthy one has the write, and switch over from a "
+        + "slow master.",
+      details:
+        "Upgrade every daemon and guard first, and use the same value on every host. Slow nodes "
+        + "are reported without it too. See guides/slow-nodes.md in the manual."
+    ),
+    Field(
       "repointReplicas", \.repointsReplicas, .flag,
       "In a fast failover or switchover, send `REPLICAOF` to the other "
         + "replicas before Sentinel does.",

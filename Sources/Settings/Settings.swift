@@ -33,6 +33,8 @@ package struct Settings: Sendable {
   package var fastFailover = FastFailoverMode.never
   /// `failover.hostLossMilliseconds`: how long the master's host may be silent; 0 for no limit.
   package var hostLossMilliseconds: Int64 = 0
+  /// `failover.avoidSlowNodes`: whether to leave a slow replica out, and replace a slow master.
+  package var avoidsSlowNodes = false
   /// `failover.repointReplicas`: whether to repoint the replicas before Sentinel does.
   package var repointsReplicas = false
   /// `failover.whenImpossible`: what happens to requests while no failover is possible.

@@ -24,6 +24,7 @@ extension Reader {
     checkDurability()
     checkHostLoss()
     checkSessionLease()
+    checkSlowNodes()
     checkAddressMap()
   }
 
@@ -48,6 +49,13 @@ extension Reader {
     } else if length < 1000 {
       complain(about: key, "must be 0, or at least 1000")
     }
+  }
+
+  private mutating func checkSlowNodes() {
+    guard settings.avoidsSlowNodes, settings.redis.address != nil else { return }
+    complain(
+      about: "failover.avoidSlowNodes",
+      "requires Sentinel or a cluster; with redis.address, set it to false")
   }
 
   private mutating func checkAddressMap() {

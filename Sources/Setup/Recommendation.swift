@@ -51,6 +51,7 @@ package struct Recommendation {
     facts.waitMilliseconds = previous.settings.gateway.proxy.waitMilliseconds
     facts.usesFastFailover = features.contains(.fastFailover)
     facts.repointsReplicas = features.contains(.repointing)
+    facts.avoidsSlowNodes = features.contains(.slowNodes)
     facts.hostLossMilliseconds = features.contains(.hostLoss) ? previous.hostLossMilliseconds : 0
     facts.writeRule = features.contains(.durability) ? previous.replicatedWriteRule : .count(0)
     facts.isExactlyOnce = features.contains(.exactlyOnce)
@@ -187,6 +188,7 @@ extension Feature {
     case .fastFailover: "Fast failover"
     case .repointing: "Repointing"
     case .hostLoss: "Host loss detection"
+    case .slowNodes: "Slow node avoidance"
     case .durability: "In-sync durability"
     case .exactlyOnce: "Exactly-once mode"
     }
@@ -198,6 +200,7 @@ extension Feature {
     case .fastFailover: "--no-fast-failover"
     case .repointing: "--no-repoint-replicas"
     case .hostLoss: "--no-host-loss"
+    case .slowNodes: "--no-avoid-slow-nodes"
     case .durability: "--no-durability"
     case .exactlyOnce: "--no-exactly-once"
     }
@@ -226,6 +229,9 @@ extension Feature {
       "replaces a master whose host is silent for \(silence) ms. Cost: a network outage or VM "
         + "pause of that length causes a failover, and every app host needs this setting."
         + slowReads + sessionLease
+    case .slowNodes:
+      "stops waiting for a slow replica, and replaces a slow master. Cost: writes have one copy "
+        + "fewer meanwhile, and every app host needs this setting."
     case .durability:
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."

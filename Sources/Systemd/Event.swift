@@ -33,6 +33,8 @@ package enum Event: String, Sendable, CaseIterable {
   case failoverHastened = "19c146f6c3a64494bb6a9b2ee7c7fc67"
   /// The master is unreachable, but a fast failover is not safe.
   case failoverNotHastened = "1104ad6ff1264482936063afc638fc14"
+  /// A node has become much slower than its peers, or has recovered.
+  case nodeSpeedChanged = "05009006ac8a4b95a1efaf95762ac4a9"
   /// A replica was repointed to another node without waiting for Sentinel to do it.
   case replicaRepointed = "4bc99a3461814689ac948c0f7f80f566"
   /// A replica could not be repointed safely, and is left to Sentinel.
@@ -149,7 +151,7 @@ extension Event {
       .nameUnresolved, .metricsUnavailable, .poolExhausted, .clientRefused, .passwordRefused,
       .accessRefused, .everybodyLoggedOut, .bindingMismatch, .stoodStill, .eventsDropped:
       .warning
-    case .configurationWarning, .replicaNotRepointed: .warning
+    case .configurationWarning, .replicaNotRepointed, .nodeSpeedChanged: .warning
     case .masterSwitched, .masterReachable, .masterUp, .drillStarted, .failoverStarted,
       .failoverHastened, .writesFenced, .writesUnfenced, .cutOverComplete, .outageOver,
       .quorumRestored, .nameResolved, .secretsRead, .metricsAvailable, .poolRecovered,

@@ -69,6 +69,8 @@ struct Daemon {
     watched.savedMasters = gateway.history.savedMasters
     watched.repointsReplicas = settings.repointsReplicas
     watched.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
+    watched.avoidsSlowNodes = settings.avoidsSlowNodes
+    watched.onSlowNode = { events.post(JournalEvent(node: $0, isSlow: $1)) }
     watched.commandCount = { gateway.recentCommandCount }
     watched.areWritesReplicated = { [live] in live.current.durability.mode == .replicated }
     watched.onRepointed = { events.post(JournalEvent($0)) }

@@ -122,6 +122,17 @@ groups:
             Requests are served, but do not restart any Redis host. `holdfast status` shows the reason and the fix.
           runbook: "troubleshooting.md in the manual, section HoldfastAtRisk"
 
+      - alert: HoldfastSlowNode
+        # One alert for each node, however many hosts report it.
+        expr: max by (job, node) (holdfast_node_slow) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Redis node {{ $labels.node }} is much slower than the others"
+          description: >-
+            Check its host's CPU limits, disk and network. Do not restart another Redis host meanwhile.
+          runbook: "troubleshooting.md in the manual, section HoldfastSlowNode"
+
       - alert: HoldfastDurabilityDiffers
         # Hosts with redis.address may each have their own Redis, and do not export holdfast_redundant.
         expr: >-
@@ -321,7 +332,7 @@ groups:
           runbook: "troubleshooting.md in the manual, section HoldfastClientsRefused"
 
       - alert: HoldfastTrouble
-        expr: holdfast_trouble{part!="durability.replicas"} > 0
+        expr: holdfast_trouble{part!="durability.replicas", part!="slow-node"} > 0
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -41,6 +41,8 @@ package enum ClusterEvent: Sendable, Equatable {
   /// The replica's checks passed, and it started an election.
   case forceAccepted(ForcedFailover)
   case hostLoss(HostLossEvent)
+  /// Sent only if slow nodes are avoided.
+  case nodeSpeeds(NodeSpeeds)
   /// An operator has accepted the cluster that sent this topology.
   case accepted(NodeAddress, ClusterReply, askedBy: String)
   /// The answer to the query that ``ClusterProbe/checksName`` asks for.

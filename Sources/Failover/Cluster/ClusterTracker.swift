@@ -54,6 +54,7 @@ package struct ClusterTracker: Sendable {
   private(set) var publishers = [ShardPublisher()]
   private(set) var fastFailover = ClusterFastFailover()
   private(set) var silentHosts = SilentHosts()
+  private var speeds = NodeSpeeds()
   private var halfOpen = HalfOpenSlots()
   private var scheduler: ClusterScheduler
   private var heardMilliseconds = Int64.min
@@ -99,6 +100,7 @@ package struct ClusterTracker: Sendable {
       fastFailover.accepted(request)
       return []
     case .hostLoss(let event): silentHosts.handle(event, configuration.hostLoss, now: now)
+    case .nodeSpeeds(let speeds): self.speeds = speeds
     case .accepted(let seed, let reply, let asker):
       guard let nodes = reply.topology?.table, !members.recognizes(nodes) else { break }
       adopt((seed, reply), replacingBecause: "accepted by \(asker)", now, &notes)
@@ -113,7 +115,8 @@ package struct ClusterTracker: Sendable {
     silentHosts.prune(at: now) { [view] address in view.shards.contains { $0.address == address } }
     // The view goes first: workers must not wait for the log.
     let input = ClusterInput(
-      members: members, table: table, now: now, silentMasters: silentHosts.addresses)
+      members: members, table: table, now: now, silentMasters: silentHosts.addresses, speeds: speeds
+    )
     var actions = publish(input, vacancy: vacancy, &notes)
     logQuorum(input, &notes)
     let keeper = maintenanceKeeper

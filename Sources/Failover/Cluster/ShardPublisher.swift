@@ -93,7 +93,8 @@ struct ShardPublisher {
     absentReplicas.update(master: master, followers, probes, at: input.now) {
       input.confirmingVotes(for: shard, probes)
     }
-    let replicas = ShardReplicas(of: master, followers, probes, absentReplicas)
+    let replicas = ShardReplicas(
+      of: master, followers, probes, absentReplicas, slow: input.speeds.avoided)
     view.shardReplicas = replicas
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)

@@ -185,6 +185,7 @@ struct ClusterInput {
   let now: Int64
   /// The masters whose hosts are silent.
   var silentMasters: Set<NodeAddress> = []
+  var speeds = NodeSpeeds()
 
   func followers(of shard: ShardTable.Shard) -> [ClusterMember] {
     shard.followerIDs.compactMap { members[$0] }

@@ -27,7 +27,7 @@ package enum Redundancy: Sendable, Equatable {
   ) {
     var risks = [layout.obstacle?.risk, layout.unannouncedRisk(rule)]
     risks += layout.shards.map { $0.risk(rule, host) }
-    risks += [layout.voterRisk(host), layout.electionRisk(rule)]
+    risks += [layout.voterRisk(host), layout.electionRisk(rule), layout.slowNodeRisk]
     if let risk = risks.compactMap({ $0 }).first {
       self = risk
     } else if case .inSync(minReplicas: 1...) = rule {
@@ -66,6 +66,14 @@ extension ServerLayout {
     return .atRisk(
       reason: "a replica has `replica-announced no`, so writes stop whenever it is down",
       advice: "Restore it if it is down, and set `replica-announced yes` on every replica.")
+  }
+
+  fileprivate var slowNodeRisk: Redundancy? {
+    slowNodes.first.map {
+      .atRisk(
+        reason: "after the loss of another host, writes would depend on the slow node \($0)",
+        advice: "Repair or replace its host.")
+    }
   }
 
   /// Unlike Sentinel, a cluster does not always promote the replica with the most data.

@@ -50,6 +50,12 @@ package struct ServerLayout: Sendable, Equatable {
   var obstacle: Obstacle?
   /// Whether a sentinel knows a replica with `replica-announced no`.
   var hasUnannouncedReplica = false
+  package var slowNodes: [NodeAddress] = []
+
+  /// The masters and replicas, each once.
+  package var nodes: [NodeAddress] {
+    Set(shards.flatMap { [$0.master] + $0.replicas.map(\.address) }).sorted { "\($0)" < "\($1)" }
+  }
 
   package init(isCluster: Bool, voters: Voters, shards: [Shard]) {
     (self.isCluster, self.voters, self.shards) = (isCluster, voters, shards)

@@ -11,6 +11,7 @@
 /// - It is loading or joining, and reports that its link is down.
 /// - It replicates through another replica, and so cannot get ahead of that one.
 /// - It is frozen or unreachable, according to the servers' timeout or host loss detection.
+/// - It is slow, and a replica that is not has the write.
 /// - It lags, and the sentinels have recorded another replica as ahead.
 /// - It is in a full resync or was the master, and reports no higher offset than the others.
 ///
@@ -77,6 +78,8 @@ package struct ReplicaRoster: Sendable, Equatable {
   var evidence: Evidence
   /// The replicas that have reported a broken or indirect link to this host.
   var detached: [NodeAddress: Rank] = [:]
+  /// The nodes that are slow or stalled, if they are avoided.
+  var slow: Set<NodeAddress> = []
 
   /// How many acknowledgements are likely to be enough. Only a hint for the first `WAIT`.
   package var expectedCount: Int {
@@ -92,6 +95,28 @@ package struct ReplicaRoster: Sendable, Equatable {
         + list.members.count { $0.priority > 0 && !$0.isDown && !$0.isUnreachable }
     }.max() ?? 0
   }
+
+  /// One address for each replica that some sentinel could promote.
+  var availableAddresses: [NodeAddress] {
+    var seen: Set<NodeAddress> = []
+    return lists.flatMap(\.members).filter { $0.priority > 0 && !$0.isDown }.compactMap { member in
+      defer { seen.formUnion(member.addresses) }
+      return seen.isDisjoint(with: member.addresses) ? member.addresses.first : nil
+    }
+  }
+
+  /// How many replicas are left out for being slow, once the others have a write.
+  var slowCount: Int {
+    guard !slow.isEmpty, evidence == .current else { return 0 }
+    return lists.map { list in
+      let members = list.members.filter { $0.priority > 0 && !$0.isDown }
+      return members.count { member in
+        isSlow(member) && members.contains { !isSlow($0) && $0.priority <= member.priority }
+      }
+    }.max() ?? 0
+  }
+
+  private func isSlow(_ member: Member) -> Bool { !slow.isDisjoint(with: member.addresses) }
 
   mutating func markLost(_ replicas: [NodeAddress]) {
     guard !replicas.isEmpty else { return }
@@ -192,6 +217,8 @@ package struct ReplicaRoster: Sendable, Equatable {
       }
       guard evidence == .current else { return false }
       if member.isLost, !rivals.isEmpty { return true }
+      // A replica that has disconnected may have been promoted.
+      if isSlow(member), connection != nil, !rivals.allSatisfy(isSlow) { return true }
       // No replica has the write, so the order does not matter. The caller decides if that will do.
       if holders.isEmpty { return !member.isLinked && connection?.offset == nil }
       return rivals.contains { member.isBehind($0, connected) }

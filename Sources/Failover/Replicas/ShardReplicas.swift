@@ -8,7 +8,7 @@
 ///
 /// With in-sync durability, a replica is left out immediately if it refuses a connection, is in a
 /// full resync or was the master. One that is loading or joining is left out once a majority of the
-/// masters confirms that it was not promoted.
+/// masters confirms that it was not promoted. A slow one is left out while it stays connected.
 struct ShardReplicas: Sendable, Equatable {
   private struct Member: Equatable {
     var address: NodeAddress?
@@ -19,6 +19,9 @@ struct ShardReplicas: Sendable, Equatable {
     var isDetached: Bool
     /// It does not answer, and the masters have confirmed that it was not promoted.
     var isLost = false
+    var isSlow = false
+
+    var isAvailable: Bool { isPromotable && !isDown }
   }
 
   private let members: [Member]
@@ -27,7 +30,7 @@ struct ShardReplicas: Sendable, Equatable {
 
   init(
     of master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes,
-    _ absent: AbsentReplicas
+    _ absent: AbsentReplicas, slow: Set<NodeAddress>
   ) {
     isClusterDown = master.isClusterDown
     func isChained(_ follower: ClusterMember) -> Bool {
@@ -43,7 +46,8 @@ struct ShardReplicas: Sendable, Equatable {
         isDown: follower.isFailed || probes.result(at: follower.address) == .failed(.refused),
         isDetached: follower.isMaster || probes.identity(of: follower).map(Self.isDetached) == true
           || isChained(follower),
-        isLost: absent.isPromotionRuledOut(follower) && probes.failure(of: follower) != nil)
+        isLost: absent.isPromotionRuledOut(follower) && probes.failure(of: follower) != nil,
+        isSlow: follower.address.map(slow.contains) ?? false)
     }
   }
 
@@ -60,7 +64,15 @@ struct ShardReplicas: Sendable, Equatable {
   }
 
   /// How many replicas could be elected now, if they are connected to the master.
-  var availableCount: Int { members.count { $0.isPromotable && !$0.isDown } }
+  var availableCount: Int { members.count(where: \.isAvailable) }
+
+  var availableAddresses: [NodeAddress] { members.filter(\.isAvailable).compactMap(\.address) }
+
+  /// How many replicas are left out for being slow, once the others have a write.
+  var slowCount: Int {
+    let count = members.count { $0.isAvailable && $0.isSlow }
+    return count < availableCount ? count : 0
+  }
 
   var hasUnpromotable: Bool { members.contains { !$0.isPromotable } }
 
@@ -79,15 +91,21 @@ struct ShardReplicas: Sendable, Equatable {
     let unknownCount = online.count { replica in !members.contains { $0.address == replica.address }
     }
     let absent = members.filter { member in
-      member.isPromotable && !member.isDown && !member.isDetached
+      member.isAvailable && !member.isDetached
         && !(member.isLost && holderCount > 0)
         && !online.contains { $0.address == member.address }
+    }
+    var hasHealthyHolder: Bool {
+      members.contains { member in
+        member.isAvailable && !member.isSlow
+          && online.contains { $0.address == member.address && $0.hasReached(offset) }
+      }
     }
     // Waiting for the replicas that keep up also covers the failure of the first election.
     let awaited = online.filter { replica in
       let member = members.first { $0.address == replica.address }
       return !replica.hasReached(offset) && (holderCount == 0 || replica.hasReached(earlierOffset))
-        && member.map { $0.isPromotable && !$0.isDown } ?? true
+        && member.map { $0.isAvailable && !($0.isSlow && hasHealthyHolder) } ?? true
     }
     let missing =
       awaited.map { Optional($0.address) }
@@ -106,6 +124,6 @@ struct ShardReplicas: Sendable, Equatable {
     let unmatched = members.filter { member in !online.contains { $0.address == member.address } }
     let anonymous = holders.count - matched.count - unmatched.count { !$0.isPromotable }
     return matched.count(where: \.isPromotable)
-      + max(0, min(anonymous, unmatched.count { $0.isPromotable && !$0.isDown }))
+      + max(0, min(anonymous, unmatched.count(where: \.isAvailable)))
   }
 }

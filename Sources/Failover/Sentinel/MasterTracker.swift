@@ -20,6 +20,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
   private var fastFailover = FastFailover()
   private var restartWatch = RestartWatch()
   private var silentHosts = SilentHosts()
+  private var speeds = NodeSpeeds()
   private var repointer = ReplicaRepointer()
   private var timeline = TimelineRecorder()
   private var publisher = ViewPublisher()
@@ -60,6 +61,9 @@ public struct MasterTracker: Tracker, MonitorTracker {
     switch event {
     case .observed(let event): observed(event)
     case .hostLoss(let event): hostLoss(event)
+    case .nodeSpeeds(let speeds):
+      self.speeds = speeds
+      reconcile(mayRecount: false)
     // This takes effect with the next event.
     case .failoverAccepted(let sentinel, let sentAt):
       repointer.failoverAccepted(by: sentinel, sentAt: sentAt)
@@ -105,7 +109,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
       generation: election.generation, candidate: election.candidate, reset: election.reset,
       formerMaster: formerMaster, promotion: earlyCutOver.promotion, failover: fence.failover,
       promotionFence: fence.promotionFence, view: publisher.view, silentHosts: silentHosts,
-      restart: restartWatch.restart(of: election.generation), cachedVotes: votes)
+      speeds: speeds, restart: restartWatch.restart(of: election.generation), cachedVotes: votes)
   }
 
   // MARK: Reconciliation

@@ -16,6 +16,7 @@ struct TrackerInput {
   var promotionFence: Fence?
   var view = MasterView.initial
   var silentHosts = SilentHosts()
+  var speeds = NodeSpeeds()
   var restart: MasterRestart?
   /// Saves counting the votes again in steps that cannot change them.
   var cachedVotes: Votes?

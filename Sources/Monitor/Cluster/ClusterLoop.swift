@@ -69,6 +69,7 @@ struct ClusterLoop: ControlLoop {
   var snapshot: Snapshot {
     Snapshot(tracker: tracker, availability: availability, timelines: timelines)
   }
+  var views: [MasterView] { tracker.view.shards }
   var isFailingOver: Bool { false }
   var tickMilliseconds: Int64 { tracker.tickMilliseconds }
 
@@ -77,6 +78,7 @@ struct ClusterLoop: ControlLoop {
       switch item {
       case .cluster(let event): handle(event, &tasks)
       case .hostLoss(let event): handle(.hostLoss(event), &tasks)
+      case .nodeSpeeds(let speeds): handle(.nodeSpeeds(speeds), &tasks)
       case .clusterNote(let note): watch.onNote(note)
       case .switchoverRequested(let replica):
         timelines.switchoverRequested(at: replica, nowMilliseconds: TopologyMonitor.nowMilliseconds)

@@ -16,6 +16,8 @@ struct Dialer {
     case events
     /// The pings that detect a lost host.
     case heartbeat
+    /// The samples that detect a slow node.
+    case latency
     /// Requests from operators.
     case operators
   }
@@ -76,7 +78,7 @@ struct Dialer {
     names = configuration.names
     timings = configuration.timings
     // Start with the longest timeout if no request waits for the connection.
-    handshakeCount = use == .heartbeat ? HandshakeBackoff.failureCountMax : 0
+    handshakeCount = use == .heartbeat || use == .latency ? HandshakeBackoff.failureCountMax : 0
     name = "\(configuration.connectionName):\(use.rawValue)"
   }
 

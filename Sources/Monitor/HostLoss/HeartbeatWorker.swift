@@ -35,8 +35,6 @@ struct HeartbeatWorker {
     case open(Link, Heartbeat)
   }
 
-  /// A host without a request for this long is idle.
-  private static let idleMilliseconds: Int64 = 10_000
   private static let reopenMilliseconds: Int64 = 1000
 
   let timing: HostLossTiming
@@ -46,7 +44,7 @@ struct HeartbeatWorker {
   let inputs: AsyncStream<Input>.Continuation
   private var masters: [NodeAddress: State] = [:]
   private var isUrgent = false
-  private var activity = (commandCount: UInt64(0), at: TopologyMonitor.nowMilliseconds)
+  private var activity = AppActivity()
 
   init(
     _ timing: HostLossTiming, _ configuration: MonitorConfiguration, _ group: any EventLoopGroup,
@@ -100,7 +98,9 @@ struct HeartbeatWorker {
 
   /// Returns when the next tick is due.
   private mutating func tick() async -> Int64? {
-    let isActive = updateActivity() || isUrgent
+    let isActive =
+      activity.isActive(
+        commandCount: configuration.commandCount(), at: TopologyMonitor.nowMilliseconds) || isUrgent
     for (address, state) in masters {
       switch state {
       case .opening: break
@@ -122,13 +122,6 @@ struct HeartbeatWorker {
       case .open(_, let heartbeat): heartbeat.dueMilliseconds
       }
     }.min()
-  }
-
-  /// Returns whether apps have sent a request recently.
-  private mutating func updateActivity() -> Bool {
-    let (count, now) = (configuration.commandCount(), TopologyMonitor.nowMilliseconds)
-    if count != activity.commandCount { activity = (count, now) }
-    return now - activity.at < Self.idleMilliseconds
   }
 
   private mutating func perform(_ action: Heartbeat.Action, _ address: NodeAddress, _ link: Link) {

@@ -8,11 +8,17 @@ import NIOPosix
 // Observes a peer's kernel, whether or not its process is running.
 
 extension RESPConnection {
+  /// Nil if the connection is closed.
+  var tcpInfo: tcp_info? {
+    get async {
+      guard channel.isActive, let socket = channel as? any SocketOptionProvider else { return nil }
+      return try? await socket.getTCPInfo().get()
+    }
+  }
+
   /// Returns nil if the connection is closed.
   func socketState(replyCount: Int = 0) async -> Heartbeat.Socket? {
-    guard channel.isActive, let socket = channel as? any SocketOptionProvider,
-      let info = try? await socket.getTCPInfo().get()
-    else { return nil }
+    guard let info = await tcpInfo else { return nil }
     return Heartbeat.Socket(
       millisecondsSinceAcknowledgment: Int64(info.tcpi_last_ack_recv),
       roundTripMilliseconds: Int64(info.tcpi_rtt / 1000),

@@ -18,6 +18,7 @@ extension DeploymentFacts {
     drainMilliseconds = settings.drainMilliseconds
     usesFastFailover = settings.fastFailover != .never
     repointsReplicas = settings.repointsReplicas
+    avoidsSlowNodes = settings.avoidsSlowNodes
     hostLossMilliseconds = settings.hostLossMilliseconds
     isExactlyOnce = settings.durability.exactlyOnce
     writeRule = settings.durability.writeRule

@@ -286,6 +286,14 @@ extension Metric {
       name: "holdfast_redundant", kind: .gauge,
       help: "1 if service would resume after the loss of any one host; absent with redis.address."
     ) { $0.redundancy.map { [Sample($0.isAtRisk ? 0 : 1)] } },
+    Metric(
+      name: "holdfast_node_slow", kind: .gauge,
+      help: "1 while the node is much slower than the others of its shard."
+    ) { snapshot in
+      snapshot.monitor.layout.map { layout in
+        layout.nodes.map { Sample(layout.slowNodes.contains($0) ? 1 : 0, ("node", "\($0)")) }
+      }
+    },
     .gauge("holdfast_master_serving", "1 while this host has a verified master.") {
       $0.monitor.view.isServing ? 1 : 0
     },

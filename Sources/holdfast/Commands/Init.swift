@@ -60,6 +60,7 @@ struct Init: AsyncParsableCommand {
     @Flag(help: "Leave it to Sentinel to point replicas at a new master.")
     var noRepointReplicas = false
     @Flag(help: "Leave a lost host to the servers' timeout.") var noHostLoss = false
+    @Flag(help: "Wait for a slow replica, and keep a slow master.") var noAvoidSlowNodes = false
     @Flag(help: "Acknowledge writes before the replicas have them.") var noDurability = false
     @Flag(help: "Reply UNCERTAIN to non-idempotent writes that a failover interrupts.")
     var noExactlyOnce = false
@@ -143,6 +144,7 @@ struct Init: AsyncParsableCommand {
     if features.noRepointReplicas { request.declined.insert(.repointing) }
     if features.noHostLoss { request.declined.insert(.hostLoss) }
     if features.noDurability { request.declined.insert(.durability) }
+    if features.noAvoidSlowNodes { request.declined.insert(.slowNodes) }
     if features.noExactlyOnce { request.declined.insert(.exactlyOnce) }
     return request
   }

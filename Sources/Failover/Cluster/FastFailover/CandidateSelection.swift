@@ -43,7 +43,8 @@ enum CandidateSelection {
     // The cluster holds its own election only for a master that is gone.
     if incident.cause == .gone,
       let rival = laggingRival(
-        among: survey.promotable.map { ($0.address, $0.node) }, bestOffset: best.offset, master)
+        among: survey.promotable.map { ($0.address, $0.node) }, bestOffset: best.offset, master,
+        avoided: input.speeds.possiblyAvoided)
     {
       throw ElectionObstacle(
         "replica \(rival) lags, and could be promoted if a forced election fails")
@@ -56,16 +57,17 @@ enum CandidateSelection {
   /// because a busy master often dies between its writes to two replicas.
   static func laggingRival(
     among promotable: [(address: NodeAddress, node: NodeIdentity)], bestOffset: UInt64,
-    _ master: NodeIdentity
+    _ master: NodeIdentity, avoided: Set<NodeAddress> = []
   ) -> NodeAddress? {
     // By default, Redis does not elect a replica that has not synchronized since it started.
     let histories = [master.replicationID, master.secondReplicationID]
     let rivals = promotable.filter { histories.contains($0.node.replicationID) }
-    // Writes do not wait for a replica that is still catching up after a resync.
+    // Writes do not wait for a replica that is slow, or still catching up after a resync.
     let wereAllReplicating =
       master.replicaCount >= rivals.count && master.replicas.allSatisfy(\.hasAcknowledged)
     let required = wereAllReplicating ? master.offset : bestOffset
-    return rivals.first { $0.node.offset < required }?.address
+    return rivals.first { $0.node.offset < (avoided.contains($0.address) ? bestOffset : required) }?
+      .address
   }
 
   private struct Survey {

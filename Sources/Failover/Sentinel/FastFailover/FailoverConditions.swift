@@ -103,7 +103,8 @@ struct FailoverConditions {
   }
 
   /// Every candidate needs the writes that the master had at its last probe, and the one that wins
-  /// must have as many as the one that Sentinel would have selected later.
+  /// must have as many as the one that Sentinel would have selected later. Sentinel does not replace
+  /// a restarted master by itself, so a slow replica must not prevent that failover.
   private func whyReplicasAreUnsafe(_ input: TrackerInput) -> String? {
     let (master, selection) = (generation.lastIdentity, ReplicaSelection(input))
     if let reason = whyInMaintenance(generation.address, master) { return reason }
@@ -116,6 +117,7 @@ struct FailoverConditions {
       return "a replica with replica-announced no cannot be checked"
     }
     if selection.candidates.isEmpty { return "no replica can be promoted" }
+    let avoided = input.speeds.possiblyAvoided
     for replica in selection.candidates {
       guard let identity = input.nodes.identity(of: replica, since: since) else {
         return "replica \(replica) is unreachable"
@@ -125,7 +127,8 @@ struct FailoverConditions {
         return "replica \(replica) is disconnected or cannot save to disk either"
       }
       guard identity.role == "slave", !master.replicationID.isEmpty,
-        identity.replicationID == master.replicationID, identity.offset >= master.offset
+        identity.replicationID == master.replicationID,
+        identity.offset >= master.offset || cause == .restart && avoided.contains(replica)
       else { return "replica \(replica) is missing writes" }
       if selection.isReportedAsMaster(replica) {
         return "a sentinel still lists replica \(replica) as a master, and might demote it"
@@ -140,8 +143,18 @@ struct FailoverConditions {
       guard !identity.isMaster else { continue }
       offsets[replica] = identity.replicationID == master.replicationID ? identity.offset : 0
     }
+    if offsets.values.max() ?? 0 < master.offset { return "all replicas are missing writes" }
     // Only the sentinels' messages advance the offset of a master that rejects writes.
     if cause == .diskError { offsets = offsets.mapValues { min($0, master.offset) } }
+    // What a slow replica lacks may have been acknowledged, so no prediction is good enough.
+    let highest = offsets.values.max() ?? 0
+    if cause != .restart,
+      let slow = selection.possible.first(where: {
+        avoided.contains($0) && offsets[$0] ?? .max < highest
+      })
+    {
+      return "replica \(slow) is slow, and may be missing acknowledged writes"
+    }
     // A busy master often leaves its last write on only one replica.
     var expected = selection
     if areReplicasPrompt(Array(offsets.keys), input) {

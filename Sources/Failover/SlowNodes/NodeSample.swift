@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// A node's answer to one query of the ``SlowNodeDetector``.
+package struct NodeSample: Sendable, Equatable {
+  package var isMaster: Bool
+  /// The replication offset; nil for a replica whose link is down.
+  package var offset: UInt64?
+  /// From the query to the answer, without this process's own delays.
+  package var durationMilliseconds: Int64 = 0
+  /// The time that a master has worked since the previous sample; nil if it is not known.
+  package var workMilliseconds: Int64?
+  /// Whether TCP had to repeat the query.
+  package var wasRetransmitted = false
+
+  package var mayBeLate: Bool { durationMilliseconds > NodeDelays.answerTolerance }
+
+  package init(isMaster: Bool, offset: UInt64?) {
+    (self.isMaster, self.offset) = (isMaster, offset)
+  }
+}

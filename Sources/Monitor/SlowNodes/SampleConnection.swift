@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import Failover
+import Glibc
+import NIOCore
+import RESP
+
+/// Takes samples of one node. It has its own connection, so that no other query delays them.
+struct SampleConnection {
+  /// Long enough to measure a stall that the servers' own timeout would tolerate.
+  private static let timeoutMilliseconds: Int64 = 5000
+  /// The commands that keep a master busy without using its CPU.
+  private static let blockingCommands: [StaticString] = [
+    "cmdstat_migrate", "cmdstat_save", "cmdstat_debug",
+  ]
+
+  private var dialer: Dialer
+  private var connection: RESPConnection?
+  private var isMaster = true
+  private var cpuMilliseconds: Int64?
+  private var blockedMilliseconds: Int64?
+  private var retransmissionCount: UInt32 = 0
+
+  init(_ dialer: Dialer) { self.dialer = dialer }
+
+  /// Returns nil if the node replies with an error, as it does during a slow script.
+  mutating func sample() async throws(ConnectionError) -> NodeSample? {
+    do {
+      let open = if let connection { connection } else { try await dialer.open() }
+      connection = open
+      return try await sample(on: open)
+    } catch {
+      close()
+      throw error
+    }
+  }
+
+  mutating func close() {
+    connection?.close()
+    (connection, cpuMilliseconds, blockedMilliseconds, retransmissionCount) = (nil, nil, nil, 0)
+  }
+
+  private mutating func sample(on open: RESPConnection) async throws(ConnectionError) -> NodeSample?
+  {
+    let start = TopologyMonitor.nowMilliseconds
+    let replies = try await open.ask(
+      [["ROLE"]] + (isMaster ? [["INFO", "cpu"]] : []),
+      timeoutMilliseconds: Self.timeoutMilliseconds)
+    guard var sample = NodeSample(role: replies.first?.elements ?? []) else { return nil }
+    sample.durationMilliseconds = TopologyMonitor.nowMilliseconds - start
+    // The kernel's times leave out how long this process took to write and to read.
+    if let socket = await open.tcpInfo {
+      sample.wasRetransmitted = socket.tcpi_total_retrans != retransmissionCount
+      retransmissionCount = socket.tcpi_total_retrans
+      let sent = sample.wasRetransmitted ? Int64.max : Int64(socket.tcpi_last_data_sent)
+      sample.durationMilliseconds = max(
+        0, min(sample.durationMilliseconds, sent) - Int64(socket.tcpi_last_data_recv))
+    }
+    let used = replies.last.flatMap(Self.cpuMilliseconds(in:))
+    if let used, let cpuMilliseconds { sample.workMilliseconds = max(0, used - cpuMilliseconds) }
+    (isMaster, cpuMilliseconds) = (sample.isMaster, used)
+    if sample.isMaster, blockedMilliseconds == nil || sample.mayBeLate && !sample.wasRetransmitted {
+      let blocked = try await newBlockedMilliseconds(on: open)
+      sample.workMilliseconds? += blocked
+    }
+    return sample
+  }
+
+  /// The time spent in ``blockingCommands`` since the last call. The reply is too long to ask always.
+  private mutating func newBlockedMilliseconds(on open: RESPConnection)
+    async throws(ConnectionError) -> Int64
+  {
+    let info = try await open.ask(
+      [["INFO", "commandstats"]], timeoutMilliseconds: Self.timeoutMilliseconds
+    ).first
+    var total: Int64 = 0
+    for name in Self.blockingCommands {
+      let fields = info?.infoField(name)?.split(separator: ",")
+      let microseconds = fields?.first { $0.hasPrefix("usec=") }.flatMap { Int64($0.dropFirst(5)) }
+      total += (microseconds ?? 0) / 1000
+    }
+    defer { blockedMilliseconds = total }
+    return max(0, total - (blockedMilliseconds ?? total))
+  }
+
+  private static func cpuMilliseconds(in info: RESPValue) -> Int64? {
+    let seconds: [Double] = [
+      info.infoField("used_cpu_sys_main_thread") ?? info.infoField("used_cpu_sys"),
+      info.infoField("used_cpu_user_main_thread") ?? info.infoField("used_cpu_user"),
+    ].compactMap { $0.flatMap { Double($0) } }
+    let sum = seconds.reduce(0, +)
+    return seconds.count == 2 && (0..<1e12).contains(sum) ? Int64(sum * 1000) : nil
+  }
+}
+
+extension NodeSample {
+  fileprivate init?(role: [RESPValue]) {
+    func offset(_ value: RESPValue) -> UInt64? { value.clampedInteger.map { UInt64(clamping: $0) } }
+    switch (role.first?.text, role.count) {
+    case ("master", 3): self.init(isMaster: true, offset: offset(role[1]))
+    case ("slave", 5):
+      self.init(isMaster: false, offset: role[3].text == "connected" ? offset(role[4]) : nil)
+    default: return nil
+    }
+  }
+}
