@@ -226,7 +226,7 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
     return fields.contains { $0.name == "state" && $0.value == Confirmation.value(true) }
   }
 
-  /// Whether a script refused its request without writing anything.
+  /// Whether a script refused its request. Nothing that it wrote then needs to be replicated.
   package static func isRefusal(_ reply: RESPValue) -> Bool {
     guard let answer = ScriptAnswer(reply) else { return false }
     return switch answer.word {

@@ -6,29 +6,32 @@ import Synchronization
 /// A read can see a write that a failover discards. The next write then gets the same version, and
 /// the reader's `VERSION` would overwrite it.
 package final class VersionReads: Sendable {
-  private struct Read {
+  struct Read {
     var digest: UInt64
     var milliseconds: Int64
+    /// The host has returned different data under this version, so no data can satisfy it.
     var isReused = false
+
+    func differs(from digest: UInt64) -> Bool { isReused || self.digest != digest }
   }
 
   private struct State {
-    /// By the hash of the session and the version. A full generation replaces the previous one.
+    /// Keyed by a hash of the session and the version. When full, it replaces `previous`.
     var recent: [Int: Read] = [:]
     var previous: [Int: Read] = [:]
     var changeMilliseconds = Int64.min / 2
 
-    /// Returns nil unless the read may have come from a former master.
-    func doubtful(_ key: Int, at now: Int64) -> Read? {
-      guard now - changeMilliseconds < doubtMilliseconds, let read = recent[key] ?? previous[key]
-      else { return nil }
-      return read.milliseconds <= changeMilliseconds + workerLagMilliseconds ? read : nil
+    subscript(key: Int) -> Read? { recent[key] ?? previous[key] }
+
+    func precedesFailover(_ read: Read, at now: Int64) -> Bool {
+      now - changeMilliseconds < checkPeriodMilliseconds
+        && read.milliseconds <= changeMilliseconds + workerLagMilliseconds
     }
   }
 
-  private static let generationSize = 24_000
+  private static let recentCountMax = 24_000
   /// Longer than any web request keeps a version.
-  private static let doubtMilliseconds: Int64 = 600_000
+  private static let checkPeriodMilliseconds: Int64 = 600_000
   /// Workers do not switch to a new master at the same moment.
   private static let workerLagMilliseconds: Int64 = 1000
 
@@ -44,24 +47,30 @@ package final class VersionReads: Sendable {
     changes.add(1, ordering: .releasing)
   }
 
-  func isInDoubt(_ session: [UInt8], version: Int64, at now: Int64) -> Bool {
-    state.withLock { $0.doubtful(Self.key(session, version), at: now) != nil }
+  func read(of session: [UInt8], version: Int64) -> Read? {
+    let key = Self.key(session, version)
+    return state.withLock { $0[key] }
   }
 
-  /// Returns whether this version has also stood for other data.
-  @discardableResult
-  func record(_ session: [UInt8], version: Int64, digest: UInt64, at now: Int64) -> Bool {
+  /// Whether the read may have come from a master that was recently replaced.
+  func precedesFailover(_ read: Read, at now: Int64) -> Bool {
+    changeCount > 0 && state.withLock { $0.precedesFailover(read, at: now) }
+  }
+
+  /// Records a read. Marks the version as reused if it had different data before a failover.
+  func record(_ session: [UInt8], version: Int64, digest: UInt64, at now: Int64) {
     let key = Self.key(session, version)
-    return state.withLock { state in
+    state.withLock { state in
       var read = Read(digest: digest, milliseconds: now)
-      if let former = state.doubtful(key, at: now), former.isReused || former.digest != digest {
+      if let former = state[key], former.differs(from: digest),
+        state.precedesFailover(former, at: now)
+      {
         (read.milliseconds, read.isReused) = (former.milliseconds, true)
       }
-      if state.recent.count >= Self.generationSize {
+      if state.recent.count >= Self.recentCountMax {
         (state.previous, state.recent) = (state.recent, [:])
       }
       state.recent[key] = read
-      return read.isReused
     }
   }
 
@@ -70,29 +79,5 @@ package final class VersionReads: Sendable {
     session.withUnsafeBytes { hasher.combine(bytes: $0) }
     hasher.combine(version)
     return hasher.finalize()
-  }
-}
-
-extension Procedure {
-  /// Makes the session skip a version that a failover has discarded, so that a write which requires
-  /// that version meets an ordinary conflict.
-  mutating func skipIfDiscarded(_ version: Int64?, of session: [UInt8], then next: @escaping Next)
-    -> SessionStep
-  {
-    guard let version, let reads = context.reads,
-      reads.isInDoubt(session, version: version, at: flow.nowMilliseconds)
-    else { return next(&self) }
-    let key = keys.session(session)
-    return runWithEpochs {
-      RedisCall(SessionScript.current, [key], $0.arguments, .read)
-    } then: { work, answer in
-      let digest = StoredData(bytes: answer.bytes(1) ?? [], expandedBytes: nil).digest
-      guard answer.word == .ok, let current = answer.integer(0), current <= version,
-        current < version
-          || reads.record(session, version: version, digest: digest, at: work.flow.nowMilliseconds)
-      else { return next(&work) }
-      let skip = RedisCall(SessionScript.skipVersion, [key], [bytes(version)])
-      return work.run(skip) { work, _ in next(&work) }
-    }
   }
 }

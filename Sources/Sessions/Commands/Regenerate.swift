@@ -49,7 +49,9 @@ extension SessionContext {
       sealNonce: (0..<12).map { _ in UInt8.random(in: 0...255, using: &random) },
       nonce: given?.fingerprint ?? nonce(&random), epoch: nonce(&random),
       loginNonce: isLogin ? given?.fingerprint ?? nonce(&random) : nil)
-    return SessionRegenerate(target, self, new: new, request, given: given)
+    return SessionRegenerate(
+      target, self, new: new, request, given: given,
+      version: condition.requiredVersion(of: target, self, reader))
   }
 }
 
@@ -79,6 +81,7 @@ struct SessionRegenerate: Procedure {
   private var new: SessionTarget
   private let request: Request
   private var given: GivenID?
+  private var required: RequiredVersion?
   /// This host has a pending revocation of the old id.
   private var isRevoked = false
   private var tries = 0
@@ -94,8 +97,9 @@ struct SessionRegenerate: Procedure {
 
   init(
     _ target: SessionTarget, _ context: SessionContext, new: SessionTarget, _ request: Request,
-    given: GivenID?
+    given: GivenID?, version: RequiredVersion?
   ) {
+    required = version
     self.given = given
     flow = Flow(context)
     followed = target
@@ -136,7 +140,7 @@ struct SessionRegenerate: Procedure {
     let (condition, freezes) = (request.condition, tries > 0)
     let arguments: [[UInt8]] =
       [
-        request.options.address?.hexadecimal ?? [], condition.version.map { bytes($0) } ?? [],
+        request.options.address?.hexadecimal ?? [], required?.argument ?? [],
         condition.token, flag(freezes),
       ] + (heldUntil.map { [$0] } ?? [])
     return runWithEpochs {
@@ -155,13 +159,20 @@ struct SessionRegenerate: Procedure {
     switch answer.word {
     case .ok:
       guard let copy = SessionCopy(answer, request) else { return .unexpected }
-      // A skipped version fails the commit, and the next attempt reports the conflict.
-      return skipIfDiscarded(request.condition.version, of: followed.stored) { $0.prepare(copy) }
+      var data: [UInt8]? { answer[2].dictionary?["data"]?.bulk }
+      guard required?.isReused(by: data, at: flow.nowMilliseconds) == true else {
+        return prepare(copy)
+      }
+      // The next attempt raises the session's version and reports the conflict.
+      required?.isRejected = true
+      tries += 1
+      return begin()
     case .none: return giveUp(.reply(.noSession))
     case .moved:
       guard followed.follow(answer) else {
         return giveUp(followed.limitError ?? .reply(.noSession))
       }
+      required?.addRead(of: followed.stored)
       // A login applies to the successor and retires its id immediately. So do new data, a write
       // condition and a given id.
       guard request.options.user.isEmpty, request.data == nil, request.condition.isEmpty,

@@ -27,7 +27,8 @@ extension SessionContext {
     let stored = reader.stored(data, of: target.stored, configuration)
     return SessionSet(
       target, self, nonce: SessionSet.nonce(&random), stored,
-      version: condition.version, token: condition.token, slides: !keepsTTL,
+      version: condition.requiredVersion(of: target, self, reader), token: condition.token,
+      slides: !keepsTTL,
       merge: base.map { SessionMerge(base: $0, data: data, stored: stored) })
   }
 }
@@ -84,7 +85,7 @@ struct SessionSet: Procedure {
   private var data: StoredData
   /// Cached, because computing it reads all of the data.
   private var digest: UInt64
-  private var version: Int64?
+  private var required: RequiredVersion?
   /// The token of the lock that must be held, or empty.
   private let token: [UInt8]
   private let slides: Bool
@@ -106,19 +107,20 @@ struct SessionSet: Procedure {
 
   init(
     _ target: SessionTarget, _ context: SessionContext, nonce: [UInt8], _ data: StoredData,
-    version: Int64?, token: [UInt8], slides: Bool, merge: SessionMerge? = nil
+    version: RequiredVersion?, token: [UInt8], slides: Bool, merge: SessionMerge? = nil
   ) {
     followed = target
     flow = Flow(context, canRestart: false)
     self.nonce = nonce
     self.data = data
     digest = data.digest
-    self.version = version
+    required = version
     self.token = token
     self.slides = slides
     self.merge = merge
   }
 
+  private var version: Int64? { required?.number }
   var target: SessionTarget? { followed }
   var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }
 
@@ -134,10 +136,8 @@ struct SessionSet: Procedure {
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
     beganMilliseconds = now
     baseVersion = version ?? known?.content?.version
-    if let version, let reads = context.reads {
-      checkedChangeCount = reads.changeCount
-      if reads.isInDoubt(followed.stored, version: version, at: now) { return runScript(now) }
-    }
+    checkedChangeCount = context.reads?.changeCount
+    if required?.mayBeDiscarded(at: now) == true { return runScript(now) }
     guard context.pendingEpochs.isEmpty else { return runScript(now) }
     let global = flow.epochs.global
     guard followed.hops == 0, let known, let content = known.content, global.layout == .braces
@@ -303,10 +303,7 @@ struct SessionSet: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    guard baseVersion == nil else {
-      checkedChangeCount = context.reads?.changeCount
-      return skipIfDiscarded(version, of: followed.stored) { $0.write(heldUntil: nil) }
-    }
+    guard baseVersion == nil else { return checkVersion() }
     return readLayoutIfNeeded { work in
       let (key, field) = (work.keys.session(work.followed.stored), bytes("version"))
       let call: RedisCall =
@@ -320,11 +317,30 @@ struct SessionSet: Procedure {
     }
   }
 
+  /// After a failover, the write may succeed only if the session still has the data that was read.
+  private mutating func checkVersion() -> SessionStep {
+    checkedChangeCount = context.reads?.changeCount
+    required?.isRejected = false
+    let now = flow.nowMilliseconds
+    guard let required, required.mayBeDiscarded(at: now) else { return write(heldUntil: nil) }
+    return readCurrent { work, answer in
+      let hasNumber = answer.word == .ok && answer.integer(0) == required.number
+      work.required?.isRejected = !hasNumber || required.isReused(by: answer.bytes(1), at: now)
+      return work.write(heldUntil: nil)
+    }
+  }
+
+  private mutating func readCurrent(then next: @escaping Then<ScriptAnswer>) -> SessionStep {
+    let key = keys.session(followed.stored)
+    return runWithEpochs(
+      { RedisCall(SessionScript.current, [key], $0.arguments, .read) }, then: next)
+  }
+
   private mutating func write(heldUntil: [UInt8]?) -> SessionStep {
     let names = [keys.session(followed.stored), keys.lock(followed.stored)]
     var arguments = [
       nonce, data.bytes, data.expandedBytes.map { bytes($0) } ?? [],
-      version.map { bytes($0) } ?? [], token, flag(!slides), context.slidingPercent,
+      required?.argument ?? [], token, flag(!slides), context.slidingPercent,
       mayHaveWritten ? bytes(baseVersion ?? 0) : [],
     ]
     if let heldUntil { arguments.append(heldUntil) }
@@ -346,7 +362,9 @@ struct SessionSet: Procedure {
     case .moved:
       // The tombstone's history has ruled out an earlier write, and it has no version.
       (mayHaveWritten, writtenVersion, baseVersion) = (false, nil, version)
-      return followed.follow(answer) ? begin() : followed.limitError ?? .reply(.noSession)
+      guard followed.follow(answer) else { return followed.limitError ?? .reply(.noSession) }
+      required?.addRead(of: followed.stored)
+      return begin()
     case .more: return .reply(writtenVersion.map { .value(.integer($0)) } ?? .writeUncertain)
     case .conflict:
       guard let merge, !merge.isExhausted else { return .reply(.conflict(answer.integer(0) ?? 0)) }
@@ -363,14 +381,7 @@ struct SessionSet: Procedure {
     }
   }
 
-  private mutating func readForMerge() -> SessionStep {
-    let key = keys.session(followed.stored)
-    return runWithEpochs {
-      RedisCall(SessionScript.current, [key], $0.arguments, .read)
-    } then: {
-      $0.writeMerged(into: $1)
-    }
-  }
+  private mutating func readForMerge() -> SessionStep { readCurrent { $0.writeMerged(into: $1) } }
 
   private mutating func writeMerged(into answer: ScriptAnswer) -> SessionStep {
     if answer.word == .moved {
@@ -380,10 +391,10 @@ struct SessionSet: Procedure {
     let found = StoredData(
       bytes: answer.bytes(1) ?? [], expandedBytes: answer.integer(2).map { Int($0) })
     let (session, context) = (followed.stored, context)
-    context.reads?.record(session, version: current, digest: found.digest, at: flow.nowMilliseconds)
     switch merge?.apply(to: found, of: session, context) {
     case .write(let merged):
-      (data, digest, version, baseVersion) = (merged, merged.digest, current, current)
+      (data, digest, baseVersion) = (merged, merged.digest, current)
+      required = RequiredVersion(current, data: found, context, at: flow.nowMilliseconds)
       return write(heldUntil: nil)
     case .refused(let refusal): return .reply(.error(refusal.text))
     case .tooManyMembers: return .reply(.tooManyMembers(current))

@@ -11,6 +11,14 @@ struct WriteCondition {
 
   var isEmpty: Bool { version == nil && token.isEmpty }
 
+  func requiredVersion(
+    of target: SessionTarget, _ context: SessionContext, _ reader: ArgumentReader
+  ) -> RequiredVersion? {
+    guard let version else { return nil }
+    return RequiredVersion(
+      version, of: target, context, mayBeAdopted: reader.request.adoption != nil)
+  }
+
   /// Reads an option's value. Returns false if it is not one of these options.
   mutating func read(
     _ option: String, _ reader: inout ArgumentReader

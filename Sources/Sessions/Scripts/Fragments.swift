@@ -111,6 +111,21 @@ enum Fragment {
     if now >= tonumber(heldUntil) then return {'LOCKLOST'} end
     """
 
+  /// Ends a script unless `expected` is empty or equals `version`.
+  ///
+  /// A negated `expected` is a version that a failover discarded. The session's version is raised
+  /// above it, so that the client's next read returns a usable one. The two zeros invalidate cached
+  /// state (see ``SessionScript/write``).
+  static let requireVersion = """
+    if expected ~= '' and tonumber(expected) ~= version then
+      if version <= -tonumber(expected) then
+        version = 1 - tonumber(expected)
+        call('HSET', key, 'version', string.format('00%.0f', version))
+      end
+      return {'CONFLICT', version}
+    end
+    """
+
   /// Makes the epoch that a spared session matches its primary one, so that plain reads work again.
   /// The other epoch is kept, because a failover may restore it.
   static let settle =

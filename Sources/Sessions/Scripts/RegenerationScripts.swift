@@ -3,11 +3,12 @@
 /// The steps that move a session to a new id, which is in another hash slot. `KEYS` are a session
 /// and its lock.
 enum RegenerationScript {
-  /// Defines `stamp`, a hash that changes with everything but the session's expiry.
+  /// Defines `stamp`, a hash that changes with everything but the session's expiry. The nonces
+  /// distinguish two writes that got the same version on different masters.
   private static let stamp = """
     local function stamp()
       local all = call('HMGET', key, 'version', 'gone', 'idle', 'absolute', 'created', 'epoch',
-        'coming', 'network', 'bits', 'mode', 'meta', 'writes', 'fence')
+        'coming', 'network', 'bits', 'mode', 'meta', 'fence', \(Fragment.nonceFields))
       all[1], all[#all + 1] = tonumber(all[1]) or false, call('GET', KEYS[2])
       return redis.sha1hex(cmsgpack.pack(all))
     end
@@ -25,7 +26,7 @@ enum RegenerationScript {
       end
       local lock, version = call('GET', KEYS[2]), tonumber(s.version)
       if token ~= '' and lock ~= token then \(Fragment.lockLost) end
-      if expected ~= '' and tonumber(expected) ~= version then return {'CONFLICT', version} end
+      \(Fragment.requireVersion)
       if freezes == '1' then
         call('HDEL', key, '')
         call('HSET', key, 'frozen', int(now + \(Fragment.frozenMilliseconds)),

@@ -92,17 +92,6 @@ enum SessionScript {
     Fragment.load + Fragment.requireLive
       + "return {'OK', tonumber(s.version), unpack(call('HMGET', key, 'data', 'size'))}")
 
-  /// Raises the version above `ARGV[1]`. The two zeros invalidate cached state (see ``write``).
-  static let skipVersion = Script(
-    movable: "skip-version",
-    """
-    local version, skipped = tonumber(redis.call('HGET', KEYS[1], 'version')), tonumber(ARGV[1])
-    if version and version <= skipped then
-      redis.call('HSET', KEYS[1], 'version', string.format('00%.0f', skipped + 1))
-    end
-    return {'OK'}
-    """)
-
   /// Sets the lifetimes and `META`; an empty argument changes nothing. Returns the TTL, whether the
   /// address matches, the user and the absolute deadline.
   static let change = Script(
@@ -215,7 +204,7 @@ enum SessionScript {
       """ + Fragment.thawed + """
         if token ~= '' and call('GET', KEYS[2]) ~= token then \(Fragment.lockLost) end
         local version = tonumber(s.version)
-        if expected ~= '' and tonumber(expected) ~= version then return {'CONFLICT', version} end
+        \(Fragment.requireVersion)
         local was = call('HMGET', key, 'data', 'size', 'writes')
         local isSame = was[1] == data and (was[2] or '') == size
         if not isSame then
