@@ -67,6 +67,35 @@ import Testing
     }
   }
 
+  @Test(arguments: [[], ["ID", "an-id-that-the-app-chose"]], [false, true])
+  func aRegenerationCommitsNoEarlierCopy(options: [String], isLossless: Bool) async throws {
+    try await withSessions { rig, app in
+      let other = try rig.connect()
+      let id = text(try other.create("first"))
+      var (key, firstCopy): ([UInt8], [UInt8]?) = ([], nil)
+      app.beforeCall = { call in
+        guard case .script(let script, let keys, _) = call.body else { return }
+        if ["copy", "claimid"].contains(script.name) { key = keys[0] }
+        guard script.name == "commit" else { return }
+        guard let replicated = firstCopy else {
+          firstCopy = try other.redis(bytes("DUMP"), key).bulk
+          try other.run("SET", id, "kept")
+          return
+        }
+        if isLossless {
+          _ = try app.execute(call)
+        } else {
+          _ = try other.redis(bytes("RESTORE"), key, bytes(600_000), replicated, bytes("REPLACE"))
+        }
+        (app.beforeCall, app.hasMasterChanged) = (nil, true)
+      }
+      let reply = try app.run((["REGENERATE", id] + options).map { bytes($0) })
+      let commits = app.scripts.filter { $0 == "commit" }.count
+      #expect(commits == (isLossless ? 3 : 4))
+      #expect(try other.run("GET", text(reply.id))["data"].text == "kept")
+    }
+  }
+
   enum Event: CaseIterable { case regeneration, readInGracePeriod, adoption, eviction }
 
   @Test(arguments: Event.allCases, ["SET", "REGENERATE"])

@@ -253,11 +253,15 @@ struct SessionRegenerate: Procedure {
     guard
       let sealed = Seal.seal(new.id, under: followed.id, nonce: request.sealNonce)
     else { return .unexpected }
+    // A new master that lacks the commit may still have an earlier attempt's copy, so an empty
+    // stamp forces another attempt. In a cluster, the commit has waited for the copy's replication.
+    let mayHaveEarlierCopy = isCommitting && tries > 0 && !keys.isCluster
+    let stamp = mayHaveEarlierCopy ? [] : copy.stamp
     isCommitting = true
     let call = RedisCall(
       RegenerationScript.commit, [keys.session(followed.stored), keys.lock(followed.stored)],
       [
-        request.nonce, copy.stamp, bytes(copy.lockEndsMilliseconds), sealed,
+        request.nonce, stamp, bytes(copy.lockEndsMilliseconds), sealed,
         bytes(copy.graceMilliseconds), context.tombstone, keys.legacyLock(new.stored),
         copy.keptUser == nil ? [] : new.member,
         context.events.session(followed.member, .regenerated),
