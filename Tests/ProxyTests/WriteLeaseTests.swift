@@ -248,7 +248,7 @@ import Testing
   }
 
   @Test func afterAnInterruptionTheVotersGetTimeToReportAnotherReplicasPromotion() {
-    let shard = Shard()
+    let shard = Shard { $0.waitMilliseconds = 5000 }
     shard.acknowledging = []
     #expect(shard.send("SET a 1", for: 700).isEmpty)
     shard.acknowledging = [1]
@@ -256,7 +256,8 @@ import Testing
     #expect(shard.run(for: 900).isEmpty)
     #expect(shard.requestCount > requests)
     #expect(shard.roundCount - rounds <= 20, "each round for the other replica takes 50 ms")
-    #expect(shard.run(for: 200) == ["+OK"], "the replica suffices if they stay silent")
+    #expect(shard.run(for: 2000).isEmpty)
+    #expect(shard.run(for: 300) == ["+OK"], "the replica suffices if they stay silent")
     #expect(shard.write(count: 50) == 50)
   }
 

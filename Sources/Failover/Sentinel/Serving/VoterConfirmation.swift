@@ -5,6 +5,18 @@
 /// A worker asks for this if no replica renews its write lease. Votes are counted only on request,
 /// so that routine polls publish no views.
 struct VoterConfirmation {
+  /// At first, only its leader knows about a failover. A majority that this host was cut off from
+  /// therefore counts only once the leader has had time to inform it.
+  private enum Contact: Equatable {
+    /// Becomes `lost` when the majority stops answering.
+    case steady
+    /// Becomes `regained` when it answers again.
+    case lost
+    /// Becomes `steady` with the next confirmation.
+    case regained(at: Int64)
+  }
+
+  private static let announcementMilliseconds: Int64 = 1000
   /// Every worker may ask, and all hosts share the voters.
   static let spacingMilliseconds: Int64 = 50
   private static let overdueSpacingMilliseconds: Int64 = 250
@@ -13,6 +25,9 @@ struct VoterConfirmation {
   /// Workers repeat their requests much more often than this while they hold replies.
   private static let abandonedMilliseconds: Int64 = 1000
 
+  private var contact = Contact.steady
+  private var wasInContact = false
+  private var generation: UInt64 = 0
   private var confirmedAt = Int64.min
   private var askedAt = Int64.min / 2
   /// The first and the last request since the last confirmation.
@@ -40,15 +55,38 @@ struct VoterConfirmation {
     _ view: inout MasterView, at now: Int64, votes: () -> (askedAt: [Int64], majority: Int)
   ) {
     forgetAbandonedRequests(at: now)
+    followContact(view, at: now)
     if let since = requests?.lowerBound {
       let (times, majority) = votes()
-      if let time = times.sorted(by: >).dropFirst(majority - 1).first, time >= since {
-        confirmedAt = time
-        requests = time < askedAt ? askedAt...askedAt : nil
+      let fresh = times.filter { $0 >= since }.sorted(by: >)
+      if let time = fresh.dropFirst(majority - 1).first {
+        if contact == .lost { contact = .regained(at: now) }
+        if isInformed(fresh, majority: majority) {
+          (confirmedAt, contact) = (time, .steady)
+          requests = time < askedAt ? askedAt...askedAt : nil
+        }
       }
     }
     view.confirmedMilliseconds = confirmedAt
     view.isConfirmationOverdue = isOverdue
+  }
+
+  private mutating func followContact(_ view: MasterView, at now: Int64) {
+    // The failover that the voters could have missed has now been followed.
+    if view.generation != generation {
+      (generation, contact, wasInContact, requests) = (view.generation, .steady, false, nil)
+    }
+    let isInContact = !view.mayBeCutOff && !isOverdue
+    if wasInContact, !isInContact { contact = .lost }
+    if isInContact, contact == .lost { contact = .regained(at: now) }
+    wasInContact = isInContact
+  }
+
+  /// Whether these voters would know about a failover. All of them together include its leader.
+  private func isInformed(_ askedAt: [Int64], majority: Int) -> Bool {
+    guard case .regained(let time) = contact else { return true }
+    return askedAt.count { $0 >= time } >= 2 * majority - 1
+      || askedAt.count { $0 >= time + Self.announcementMilliseconds } >= majority
   }
 
   private mutating func forgetAbandonedRequests(at now: Int64) {

@@ -2,76 +2,124 @@
 import Failover
 
 /// Decides which rounds of the ``Barrier`` renew the ``WriteLease``.
+///
+/// An acknowledgement proves only that its own replica was not promoted. One replica therefore
+/// extends a running lease, but a lease that has lapsed needs the whole in-sync set or the voters.
 struct ReplicaRenewal {
-  private enum State {
-    /// Becomes `failing` when a round times out unconfirmed.
-    case healthy
-    /// Becomes `healthy` with a confirmation, or `returned` if that takes a whole write lease.
-    case failing(since: Instant)
-    /// A replica is back, but another may have been promoted before this one was reconfigured.
-    /// Becomes `healthy` when the voters or all replicas confirm, or one does after the probation.
-    case returned(at: Instant)
+  /// Whether a part of the replicas may restart the lease while the voters stay silent.
+  private enum Trust: Equatable {
+    /// Becomes `probation` when only a part of them confirms a lapsed lease.
+    case none
+    /// Becomes `granted` if they keep confirming, and starts again after an interruption.
+    case probation(since: Instant, last: Instant)
+    /// Lasts until they are interrupted, or the voters or the other replicas are back.
+    case granted
   }
 
-  private static let probation: Milliseconds = 1000
+  private typealias Round = (offset: UInt64, askedAt: Instant)
+
+  /// Longer than the control plane takes to reach the voters after a partition has healed.
+  private static let probation: Milliseconds = 3000
   /// How long rounds are skipped after Redis has rejected one, as it does for an ACL.
   private static let pauseAfterRejection: Milliseconds = 1000
 
-  private var state = State.healthy
+  private var trust = Trust.none
   /// Whether the last round was rejected, or timed out before a replica confirmed it.
   private(set) var hasRoundFailed = false
+  /// Whether the voters have been asked since the whole in-sync set last confirmed a round in time.
+  var needsVoters = false
+  private var failingSince: Instant?
   private var rejectedAt: Instant?
-  /// The count for the next `WAIT`. It grows if unpromotable replicas satisfy the last one.
+  /// The count for the next `WAIT`. It grows if the wrong replicas satisfy the last one.
   private var nextCount = 1
-  /// The oldest unconfirmed round. A slow replica reaches its offset during a later one.
-  private var pending: (offset: UInt64, askedAt: Instant)?
+  /// The oldest rounds that no replica, and not the whole set, has confirmed. A slow replica reaches
+  /// their offsets during a later one.
+  private var pending: (any: Round?, all: Round?)
 
   func wasJustRejected(at now: Instant) -> Bool {
     now.isWithin(Self.pauseAfterRejection, of: rejectedAt)
   }
 
-  func awaitsVoters(at now: Instant) -> Bool {
-    if case .returned(let time) = state { now - time < Self.probation } else { false }
+  func wantedCount(_ view: MasterView, hasLapsed: Bool) -> Int {
+    guard hasLapsed, trust != .granted else { return nextCount }
+    return max(nextCount, view.availableReplicaCount ?? 0)
   }
 
-  func wantedCount(_ view: MasterView, at now: Instant) -> Int? {
-    awaitsVoters(at: now) ? (view.hasUnpromotableReplica ? nil : view.replicaCount) : nextCount
-  }
-
-  mutating func votersConfirmed() { state = .healthy }
+  mutating func votersReturned() { trust = .none }
 
   mutating func roundRejected(at now: Instant) { (hasRoundFailed, rejectedAt) = (true, now) }
 
   /// Returns the time from which the round renews the write lease, if it does.
   mutating func roundEnded(
-    _ answer: Barrier.Answer, askedAt: Instant, _ view: MasterView, leaseLength: Milliseconds,
-    at now: Instant
+    _ answer: Barrier.Answer, askedAt: Instant, _ view: MasterView, hasLapsed: Bool,
+    leaseLength: Milliseconds, at now: Instant
   ) -> Instant? {
-    let hasUnpromotable = view.hasUnpromotableReplica
-    guard answer.progress != nil || !hasUnpromotable else { return nil }
-    func holds(_ offset: UInt64) -> Bool {
-      view.hasPromotableHolder(of: offset, answer.progress?.replicas ?? [])
+    guard answer.progress != nil || !view.hasUnpromotableReplica else { return nil }
+    let byAny = confirmationByAny(answer, askedAt: askedAt, view)
+    if now - (failingSince ?? askedAt) >= leaseLength { trust = .none }
+    failingSince = byAny == nil ? failingSince ?? askedAt : nil
+    if !hasLapsed { pending.all = nil }
+    guard hasLapsed || needsVoters else { return byAny }
+    let byAll = confirmationByAll(answer, askedAt: askedAt, view)
+    if byAll == askedAt { (trust, needsVoters) = (.none, false) }
+    guard hasLapsed else { return byAny }
+    if byAny != nil, byAll == nil { continueProbation(gapMax: leaseLength, at: now) }
+    if trust == .granted { return byAny }
+    if byAll != askedAt { nextCount = Self.count(after: answer) }
+    return byAll
+  }
+
+  private static func count(after answer: Barrier.Answer) -> Int {
+    min(max(0, answer.count), Int(Int32.max)) + 1
+  }
+
+  private mutating func confirmationByAny(
+    _ answer: Barrier.Answer, askedAt: Instant, _ view: MasterView
+  ) -> Instant? {
+    let isCounted = answer.count > 0 && !view.hasUnpromotableReplica
+    if isCounted { pending.any = nil }
+    let time =
+      isCounted
+      ? askedAt : Self.confirmation(answer, askedAt, &pending.any, view.hasPromotableHolder)
+    hasRoundFailed = time != askedAt && answer.hasTimedOut
+    nextCount = time == askedAt ? 1 : Self.count(after: answer)
+    return time
+  }
+
+  private mutating func confirmationByAll(
+    _ answer: Barrier.Answer, askedAt: Instant, _ view: MasterView
+  ) -> Instant? {
+    if view.availableReplicaCount == nil, !view.hasUnpromotableReplica {
+      return answer.count >= max(1, view.replicaCount) ? askedAt : nil
     }
-    let isConfirmed =
-      answer.count > 0 && !hasUnpromotable || answer.progress.map { holds($0.offset) } == true
-    hasRoundFailed = !isConfirmed && answer.hasTimedOut
-    nextCount = isConfirmed ? 1 : min(max(0, answer.count), Int(Int32.max)) + 1
-    let confirmed = isConfirmed ? askedAt : pending.flatMap { holds($0.offset) ? $0.askedAt : nil }
-    if confirmed != nil {
-      let interruption: Milliseconds =
-        switch state {
-        case .healthy: now - askedAt
-        case .failing(let since): now - since
-        case .returned: 0
-        }
-      if interruption >= leaseLength, view.replicaCount > 1 { state = .returned(at: now) }
-      // If all replicas still follow this master, none has been promoted.
-      let isUnanimous = !hasUnpromotable && answer.count >= view.replicaCount
-      guard isUnanimous || !awaitsVoters(at: now) else { return nil }
-      (pending, state) = (nil, .healthy)
+    return Self.confirmation(answer, askedAt, &pending.all) { offset, replicas in
+      // A promoted replica looks like a lagging one until the master drops its connection.
+      view.inSyncCoverage(of: offset, replicas, earlierOffset: 0)?.isSufficient(minReplicas: 1)
+        == true
     }
-    if hasRoundFailed, case .healthy = state { state = .failing(since: askedAt) }
-    if !isConfirmed { pending = pending ?? answer.progress.map { ($0.offset, askedAt) } }
-    return confirmed
+  }
+
+  /// Returns the start of this round, or else of the pending one, if its offset has been reached.
+  private static func confirmation(
+    _ answer: Barrier.Answer, _ askedAt: Instant, _ pending: inout Round?,
+    _ isReached: (UInt64, [ConnectedReplica]) -> Bool
+  ) -> Instant? {
+    guard let (offset, replicas) = answer.progress else { return nil }
+    if isReached(offset, replicas) {
+      pending = nil
+      return askedAt
+    }
+    if let pending, !isReached(pending.offset, replicas) { return nil }
+    defer { pending = (offset, askedAt) }
+    return pending?.askedAt
+  }
+
+  private mutating func continueProbation(gapMax: Milliseconds, at now: Instant) {
+    switch trust {
+    case .probation(let since, let last) where now - last < gapMax:
+      trust = now - since < Self.probation ? .probation(since: since, last: now) : .granted
+    case .none, .probation: trust = .probation(since: now, last: now)
+    case .granted: break
+    }
   }
 }

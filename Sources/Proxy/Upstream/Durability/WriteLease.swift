@@ -3,7 +3,7 @@ import Failover
 
 /// The time until which writes may be acknowledged, because this master was recently not cut off.
 ///
-/// A promotable replica renews it by confirming a round of the ``Barrier``. If none does, a
+/// The replicas renew it in a round of the ``Barrier`` (see ``ReplicaRenewal``). If they do not, a
 /// majority of the voters renews it through the view. Either counts from when it was asked, so a
 /// late answer or a stall cannot extend it. Only writes and session reads cause renewals.
 struct WriteLease {
@@ -41,6 +41,7 @@ struct WriteLease {
   private let renewalInterval: Milliseconds
   private var replicas = ReplicaRenewal()
   private var isNeeded = false
+  private var mayBeCutOff = false
   /// Whether the master has replaced another one, and has not been confirmed yet.
   private var isSuccessor: Bool
   private var confirmedAt: Instant?
@@ -79,8 +80,10 @@ struct WriteLease {
     // Nothing can confirm a provisional master yet, and a fence follows if that takes too long.
     isNeeded = view.mayBeReplaced && !view.isProvisional
     if view.isServing { provisionalSince = view.isProvisional ? provisionalSince ?? now : nil }
+    if mayBeCutOff, !view.mayBeCutOff { replicas.votersReturned() }
+    mayBeCutOff = view.mayBeCutOff
     if view.confirmedMilliseconds > confirmedAt?.milliseconds ?? .min {
-      replicas.votersConfirmed()
+      replicas.votersReturned()
       renew(from: Instant(view.confirmedMilliseconds))
     }
     // The promotion itself confirms a new master, whose replicas have yet to follow it.
@@ -110,12 +113,13 @@ struct WriteLease {
   /// - Parameter isAwaited: Whether a reply is held for the write lease.
   func wantedReplicas(isAwaited: Bool, _ view: MasterView, at now: Instant) -> Int? {
     guard isAwaited || isWanted(at: now) && !replicas.wasJustRejected(at: now) else { return nil }
-    return replicas.wantedCount(view, at: now)
+    return replicas.wantedCount(view, hasLapsed: !term.covers(now))
   }
 
   /// Whether the next round must read the replicas' offsets, because their count will not do.
   func needsIdentities(_ view: MasterView, at now: Instant) -> Bool {
     term.isRenewalDue(at: now) && (view.hasUnpromotableReplica || replicas.hasRoundFailed)
+      || !term.covers(now) && view.availableReplicaCount != nil
   }
 
   /// Applies any round, whatever it was started for. `answer` is nil if Redis rejected it.
@@ -124,7 +128,7 @@ struct WriteLease {
   ) {
     guard let answer else { return replicas.roundRejected(at: now) }
     let confirmed = replicas.roundEnded(
-      answer, askedAt: askedAt, view, leaseLength: length, at: now)
+      answer, askedAt: askedAt, view, hasLapsed: !term.covers(now), leaseLength: length, at: now)
     if let confirmed { renew(from: confirmed) }
   }
 
@@ -138,10 +142,10 @@ struct WriteLease {
       !term.covers(now + min(Milliseconds(length.count / 4), Self.votingMax)),
       !now.isWithin(Self.requestInterval, of: votersAskedAt),
       // The barrier's connection may be down, or its `WAIT` may be one for more replicas.
-      view.availableReplicaCount == 0 || replicas.hasRoundFailed || replicas.awaitsVoters(at: now)
+      view.availableReplicaCount == 0 || replicas.hasRoundFailed || replicas.needsVoters
         || (now - (awaitedSince ?? readWantedSince ?? now)).count > Barrier.sliceMilliseconds
     else { return false }
-    votersAskedAt = now
+    (votersAskedAt, replicas.needsVoters) = (now, true)
     return true
   }
 }
