@@ -15,6 +15,13 @@ struct Barrier {
     let hasTimedOut: Bool
     /// An offset that includes those writes and the round's own, and the replicas at its end.
     var progress: (offset: UInt64, replicas: [ConnectedReplica])?
+
+    /// How many replicas have an earlier round's offset. `WAIT` never counts a replica that takes
+    /// longer than a round, because each round waits for a new offset.
+    func count(reaching offset: UInt64?) -> Int {
+      guard let offset, let progress else { return count }
+      return max(count, progress.replicas.count { $0.offset ?? 0 >= max(1, offset) })
+    }
   }
 
   private enum Step { case asking, publish, offset, wait, progress }
@@ -52,6 +59,8 @@ struct Barrier {
   private var completeMilliseconds: Int64?
   /// A command failed. Without the `PUBLISH`, `WAIT` would succeed without checking anything.
   private(set) var isVoid = false
+  /// Whether the round proves nothing without the replies to `INFO`.
+  private var needsProgress = false
   /// The commands whose replies are due, and what the earlier replies reported.
   private var steps: ArraySlice<Step> = []
   private var offset: UInt64?
@@ -70,10 +79,15 @@ struct Barrier {
   /// Returns the commands to send. The reply to the last one goes to ``answered(_:at:)``, the
   /// others to ``marked(_:)``.
   ///
-  /// - Parameter identifiesReplicas: Whether to find out which replicas have acknowledged, too.
+  /// - Parameters:
+  ///   - identifiesReplicas: Whether to find out which replicas have acknowledged, too.
+  ///   - expectsLag: Whether a replica may acknowledge only after the round.
   mutating func ask(
-    for count: Int, identifiesReplicas: Bool, on link: LinkID, at now: Int64
+    for count: Int, identifiesReplicas: Bool, expectsLag: Bool, on link: LinkID, at now: Int64
   ) -> [[UInt8]] {
+    let readsOffset =
+      expectsLag || answer?.hasTimedOut == true || identifiesReplicas && !wasUnanimous
+    needsProgress = identifiesReplicas
     (self.link, receivedBytes) = (link, 0)
     round += 1
     asked = (count, now)
@@ -84,9 +98,9 @@ struct Barrier {
     let count = identifiesReplicas && isComplete ? min(count, lastCount) : count
     completeMilliseconds = nil
     steps =
-      !identifiesReplicas
-      ? [.publish, .wait]
-      : wasUnanimous ? [.publish, .wait, .progress] : [.publish, .offset, .wait, .progress]
+      readsOffset
+      ? [.publish, .offset, .wait, .progress]
+      : identifiesReplicas ? [.publish, .wait, .progress] : [.publish, .wait]
     if isImporting { steps = [.asking] + steps }
     return steps.map { step in
       switch step {
@@ -131,15 +145,17 @@ struct Barrier {
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {
-    if reply.first == UInt8(ascii: "-") { isVoid = true }
-    switch steps.popFirst() {
+    let step = steps.popFirst()
+    let isRequired = needsProgress || step != .offset && step != .progress
+    if reply.first == UInt8(ascii: "-"), isRequired { isVoid = true }
+    switch step {
     case .offset: offset = ReplicationProgress(reply)?.offset
     case .wait:
       let text = String(decoding: reply.dropFirst().dropLast(2), as: UTF8.self)
       answer = Int(text).map { Answer(count: $0, hasTimedOut: $0 < asked.count) }
     case .progress:
       guard let progress = ReplicationProgress(reply), let count = answer?.count else {
-        return isVoid = true
+        return isVoid = isVoid || isRequired
       }
       let acknowledged = progress.replicas.compactMap(\.offset)
       wasUnanimous = count >= acknowledged.count

@@ -165,13 +165,13 @@ struct HeldReplies {
     var ofConfirmations: Int?
     for item in items where item.facts.generation == generation {
       guard let count = conditions.wantedReplicas(for: item.facts) else { continue }
-      if item.facts.purpose == .confirmation {
+      if item.facts.purpose != .write {
         ofConfirmations = max(ofConfirmations ?? 0, count)
       } else {
         ofWrites = max(ofWrites ?? 0, count)
       }
     }
-    // A logout that waits for a lagging replica must not delay writes that need fewer replicas.
+    // A logout or `WAIT` that needs a lagging replica must not delay writes that do not.
     if let count = ofWrites ?? ofWriteLease ?? ofConfirmations { return count }
     guard isProbeDue(at: now) else { return nil }
     return gate.coverage == nil ? max(minReplicas, 1) : barrier.lastCount + 1
@@ -187,8 +187,11 @@ struct HeldReplies {
       isProbing || upcoming?.needsIdentities(replication) == true
       || writeLease?.needsIdentities(view, at: Instant(now)) == true
       || items.contains { $0.facts.needsIdentities(replication) }
+    let expectsLag = items.contains {
+      $0.facts.progress.reachedCount >= 0 && conditions.wantedReplicas(for: $0.facts) != nil
+    }
     return barrier.ask(
-      for: count, identifiesReplicas: identifiesReplicas, on: link, at: now)
+      for: count, identifiesReplicas: identifiesReplicas, expectsLag: expectsLag, on: link, at: now)
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) { barrier.marked(reply) }
@@ -219,10 +222,13 @@ struct HeldReplies {
     let isAnyJoining = answer?.progress?.replicas.contains { $0.offset == 0 } ?? false
     for index in items.indices where items[index].firstRound <= barrier.round {
       var reply = items[index].facts
-      reply.progress.reachedCount = max(reply.progress.reachedCount, answer?.count ?? -1)
-      if let found = answer?.progress, reply.needsIdentities(replication) {
-        let offset = reply.progress.offset ?? found.offset
-        reply.progress.offset = offset
+      reply.progress.offset = reply.progress.offset ?? answer?.progress?.offset
+      reply.progress.reachedCount = max(
+        reply.progress.reachedCount,
+        answer?.count(reaching: items[index].facts.progress.offset) ?? -1)
+      if let found = answer?.progress, let offset = reply.progress.offset,
+        reply.needsIdentities(replication)
+      {
         // Writes of the same round share their result.
         if last?.reply.progress.offset != offset || last?.reply.purpose != reply.purpose
           || last?.reply.replicas != reply.replicas
