@@ -66,13 +66,13 @@ struct Budget {
 
   mutating func answered(_ byteCount: Int) { answeredBytes += byteCount }
 
-  mutating func charge(_ client: Client, _ byteCount: Int) {
-    commands += 1
+  mutating func charge(_ client: Client, _ byteCount: Int, count: Int = 1) {
+    commands += count
     commandBytes += byteCount
     client.usage.inFlightBytes += byteCount
     guard client.origin == .commandLane else { return }
-    laneCommands += 1
-    client.usage.laneCommands += 1
+    laneCommands += count
+    client.usage.laneCommands += count
   }
 
   /// Reverses the charges for `count` commands. `client` is nil if it has disconnected.
@@ -87,15 +87,15 @@ struct Budget {
   }
 
   mutating func charge(_ client: Client, for item: HeldReply) {
-    charge(client, item.command.count)
+    charge(client, item.command.count, count: Int(item.count))
     heldBytes += item.reply.count
     client.usage.heldBytes += item.reply.count
-    client.usage.heldEnd = max(client.usage.heldEnd, item.due.position + 1)
+    client.usage.heldEnd = max(client.usage.heldEnd, item.due.position + UInt64(item.count))
     outputChanged(client)
   }
 
   mutating func refund(_ client: Client?, for item: HeldReply) {
-    refund(client, item.command.count)
+    refund(client, item.command.count, count: Int(item.count))
     guard let client else { return }
     heldBytes -= item.reply.count
     client.usage.heldBytes -= item.reply.count

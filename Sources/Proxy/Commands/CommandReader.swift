@@ -4,7 +4,9 @@ import RESP
 import Sessions
 
 /// Parses queued commands again to find their effects and keys.
-struct CommandReader {
+///
+/// It is a class, because a copy for each call would retain all of its tables.
+final class CommandReader {
   let table = CommandTable.standard
   let scriptLoad = CommandTable.standard.find(named: "SCRIPT", "LOAD")
   let configSet = CommandTable.standard.find(named: "CONFIG", "SET")
@@ -145,19 +147,25 @@ struct CommandReader {
   }
 
   /// Passes each command that has unsent bytes to `body`, until that returns false.
+  ///
+  /// - Parameter takesEntry: Returns true if it has handled a whole unsent entry without parsing.
   func forEachUnsent(
-    _ queue: InFlightQueue,
-    _ body: (InFlightEntry, _ number: UInt64, _ unsentBytes: Int, RequestArguments) -> Bool
+    _ queue: InFlightQueue, takesEntry: (InFlightEntry, _ number: UInt64) -> Bool,
+    command body: (InFlightEntry, _ number: UInt64, _ unsentBytes: Int, RequestArguments) -> Bool
   ) {
     var (next, continues) = (queue.firstUnsent, true)
     while continues, next.index < queue.entries.count {
       let (entry, offset) = (queue.entries[next.index], next.offset)
+      (next.index, next.offset) = (next.index + 1, offset + entry.byteCount)
+      if offset >= queue.sentOffset, takesEntry(entry, next.number) {
+        next.number += UInt64(entry.count)
+        continue
+      }
       forEachCommand(queue, offset..<offset + entry.byteCount) { start, frame, arguments in
         let unsent = min(frame.count, offset + start + frame.count - queue.sentOffset)
         if continues, unsent > 0 { continues = body(entry, next.number, unsent, arguments) }
         next.number += 1
       }
-      (next.index, next.offset) = (next.index + 1, offset + entry.byteCount)
     }
   }
 

@@ -14,4 +14,11 @@ extension CommandRow {
   /// all versions serve blocked clients only after it (`processCommand`). That rules out scripts,
   /// slow commands, and writes that can create a list or sorted set or add to a stream.
   var isBatchable: Bool { isLookup || Self.batchableWrites.contains(name) }
+
+  /// Whether it is a batchable write whose status or number is only an acknowledgement, whatever
+  /// its arguments are. Such replies share their ``ReplyFacts``, so they can be held together.
+  var isPlainWrite: Bool {
+    Self.batchableWrites.contains(name) && rule != .publish
+      && !ReplyContent.dataCommands.contains(name)
+  }
 }

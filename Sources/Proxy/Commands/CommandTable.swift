@@ -42,6 +42,8 @@ public struct CommandFacts: Sendable {
   let isLookup: Bool
   /// See ``CommandRow/isBatchable``.
   let isBatchable: Bool
+  /// See ``CommandRow/isPlainWrite``.
+  let isPlainWrite: Bool
 }
 
 /// The commands of Redis and Valkey, with their routes and retry classes.
@@ -213,7 +215,8 @@ private struct Builder {
         isWrite: row.isWrite, isClassedByArguments: row.rule.givesClass,
         isRoutedByArguments: row.rule.givesRoute, namesItsKeys: row.namesItsKeys,
         isContainer: !row.subcommands.isEmpty, isAdding: row.isAdding, rule: row.rule,
-        isLookup: row.isLookup, isBatchable: container == nil && row.isBatchable))
+        isLookup: row.isLookup, isBatchable: container == nil && row.isBatchable,
+        isPlainWrite: container == nil && row.isPlainWrite))
     insert(row.name, parent: container?.index ?? Slot.noParent, index: index)
     for subcommand in row.subcommands { add(subcommand, in: (name, index)) }
   }

@@ -189,7 +189,7 @@ extension Upstream {
   func enqueue(
     _ frame: UnsafeRawBufferPointer, _ client: ClientID, _ position: UInt64, _ kind: EntryKind,
     on link: Link, isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil,
-    count: UInt32 = 1
+    count: UInt32 = 1, arePlainWrites: Bool = false
   ) {
     if link.queue.isEmpty { link.progressMilliseconds = now }
     if frame.count > [UInt8].keptBytesMax, let command = context.outbox.part(frame) {
@@ -202,7 +202,8 @@ extension Upstream {
       link.queue.append(
         frame, client: client, position: position, kind: kind, isSilent: isSilent,
         isSingle: isSingle, traffic: traffic,
-        nowMicroseconds: context.meter.nowMicroseconds, count: count)
+        nowMicroseconds: context.meter.nowMicroseconds, count: count, arePlainWrites: arePlainWrites
+      )
     }
     context.outbox.queue(link)
   }

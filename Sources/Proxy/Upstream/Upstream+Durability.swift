@@ -79,21 +79,29 @@ extension Upstream {
       recordLatency(due, replyType: reply.first)
       return completeInOrder(client, due, reply, to: write, on: link)
     }
-    // The meter has already counted a command that was in flight when the master was lost.
-    let isWait =
-      isFenced
-      || stall.isCertain ?? !(held.conditions.master == .unverified || facts.needsWriteLease)
     let pop = effect == .blockingPop ? link.wire?.pop : nil
     pop?.answered = facts.arrived
     facts.isMeasuredPop = pop != nil
     limitHeld(for: client)
-    hold(
-      client,
-      HeldReply(
-        due: due, facts: facts, command: write, reply: Array(reply), isWait: isWait, isTimed: true,
-        firstRound: held.barrier.firstRound(coveringReplyOn: link.id),
-        stamp: link.wire?.stamp(of: link.queue.answeredCount - 1), transaction: transaction,
-        pop: pop))
+    let item = heldWrite(due, facts, write, reply, on: link)
+    (item.transaction, item.pop) = (transaction, pop)
+    hold(client, item)
+  }
+
+  /// Describes a reply that was just removed from the link's queue.
+  func heldWrite(
+    _ due: DueReply, _ facts: ReplyFacts, _ command: [UInt8], _ reply: UnsafeRawBufferPointer,
+    on link: Link
+  ) -> HeldReply {
+    let item = HeldReply(
+      due: due, facts: facts, command: command, reply: Array(reply),
+      firstRound: held.barrier.firstRound(coveringReplyOn: link.id))
+    // The meter has already counted a command that was in flight when the master was lost.
+    item.isWait =
+      isFenced
+      || stall.isCertain ?? !(held.conditions.master == .unverified || facts.needsWriteLease)
+    (item.isTimed, item.stamp) = (true, link.wire?.stamp(of: link.queue.answeredCount - 1))
+    return item
   }
 
   /// Holds the reply to `WAIT`, or a session command's confirmation, until these replicas have all
@@ -114,7 +122,7 @@ extension Upstream {
 
   func hold(_ client: Client, _ item: HeldReply) {
     context.budget.charge(client, for: item)
-    held.memory.add(item.reply.count)
+    held.memory.add(item.reply.count, count: Int(item.count))
     held.append(item)
   }
 
@@ -127,12 +135,17 @@ extension Upstream {
   /// limit, which would close a connection and lose their data, the held replies of the client with
   /// the most bytes expire early.
   func limitHeld(for client: Client) {
-    var largest = client.usage.heldBytes > configuration.outputBytesPerClientMax / 2 ? client : nil
-    if context.budget.heldBytes > configuration.outputBytesMax / 4 * 3 {
-      largest = clients.all.max { $0.usage.heldBytes < $1.usage.heldBytes }
-    }
-    guard let largest else { return }
+    guard let largest = clientOverHeldLimit(client, adding: 0) else { return }
     largest.upstream.endHeld { $0.due.client == largest.id }
+  }
+
+  /// The client whose held replies would have to expire if this one's grew by `byteCount`.
+  func clientOverHeldLimit(_ client: Client, adding byteCount: Int) -> Client? {
+    if context.budget.heldBytes + byteCount > configuration.outputBytesMax / 4 * 3 {
+      return clients.all.max { $0.usage.heldBytes < $1.usage.heldBytes }
+    }
+    return client.usage.heldBytes + byteCount > configuration.outputBytesPerClientMax / 2
+      ? client : nil
   }
 
   /// Returns nil if the command's reply acknowledges no write.
@@ -220,6 +233,7 @@ extension Upstream {
   func endHeldOfOldGenerations(_ writesBehind: [ClientID: WritesBehind]) {
     var behind = writesBehind
     let lost = held.take { $0.facts.generation != view.generation && !$0.facts.isMeasuredPop }
+      .flatMap { $0.split() }
     let unanswered = lost.map {
       retryFacts($0.command, of: $0.due.client, $0.due.position, $0.due.kind)
     }
@@ -239,8 +253,12 @@ extension Upstream {
 
   private func finish(_ item: HeldReply, _ verdict: ReplyVerdict, isRepeatable: Bool = false) {
     let (client, due) = (clients[item.due.client], item.due)
+    if item.count > 1, verdict != .release || client?.order.answered != due.position {
+      for part in item.split() { finish(part, verdict, isRepeatable: isRepeatable) }
+      return
+    }
     releaseBudget(of: item)
-    if item.isTimed { recordLatency(due, replyType: item.reply.first) }
+    if item.isTimed { recordLatency(due, replyType: item.reply.first, count: item.count) }
     guard let client else { return }
     if case .release = verdict { ledger.released(item, at: now) }
     switch (item.facts.purpose, verdict) {
@@ -251,6 +269,9 @@ extension Upstream {
       bytes.withUnsafeBytes { complete(client, due, $0) }
     case (.confirmation, _):
       delegate?.replicationConfirmed(client, due.position, isConfirmed: verdict == .release)
+    case (.write, .release) where item.count > 1:
+      recordWait(item)
+      item.reply.withUnsafeBytes { context.answer(client, due.position, $0, count: item.count) }
     case (.write, .release):
       recordWait(item)
       item.reply.withUnsafeBytes { complete(client, due, $0) }
@@ -289,8 +310,11 @@ extension Upstream {
     }
   }
 
-  @inline(__always) private func recordLatency(_ due: DueReply, replyType type: UInt8?) {
-    context.meter.answered(due, isError: type == UInt8(ascii: "-") || type == UInt8(ascii: "!"))
+  @inline(__always) private func recordLatency(
+    _ due: DueReply, replyType type: UInt8?, count: UInt32 = 1
+  ) {
+    context.meter.answered(
+      due, isError: type == UInt8(ascii: "-") || type == UInt8(ascii: "!"), count: count)
   }
 
   private func recordWait(_ item: HeldReply) {
@@ -299,6 +323,7 @@ extension Upstream {
     let isWait =
       waited > Barrier.sliceMilliseconds
       ? item.isWait || item.facts.needsWriteLease : item.isWait && item.facts.replicas == nil
-    if isWait { meter.waited(milliseconds: waited, for: .fence) }
+    guard isWait else { return }
+    for _ in 0..<item.count { meter.waited(milliseconds: waited, for: .fence) }
   }
 }

@@ -27,6 +27,7 @@ extension Worker {
     let position = client.order.issued
     var (index, length) = (command.index, first.byteCount)
     var (end, count) = (start, UInt32(0))
+    var arePlainWrites = command.isPlainWrite
     while true {
       _ = client.order.issue()
       client.commandCount += 1
@@ -42,12 +43,13 @@ extension Worker {
         next.isWrite == command.isWrite, hasRoom(client, forCommandOf: request.byteCount)
       else { break }
       (index, length) = (next.index, request.byteCount)
+      arePlainWrites = arePlainWrites && next.isPlainWrite
     }
     if command.isWrite { client.writesEnd = client.order.issued }
     context.meter.currentClass = command.isWrite ? .write : .read
     upstream.enqueue(
       UnsafeRawBufferPointer(rebasing: bytes[start..<end]), client.id, position, .client, on: link,
-      traffic: context.meter.currentClass, count: count)
+      traffic: context.meter.currentClass, count: count, arePlainWrites: arePlainWrites)
     sessions.discardCompressed(of: client)
     return end - start
   }
@@ -56,7 +58,7 @@ extension Worker {
   /// is forwarded and that its reply needs no special handling.
   @inline(__always) func plainCommand(
     _ client: Client, _ request: Request, _ bytes: UnsafeRawBufferPointer, from start: Int
-  ) -> (index: CommandIndex, isWrite: Bool)? {
+  ) -> (index: CommandIndex, isWrite: Bool, isPlainWrite: Bool)? {
     guard !request.isInline, !request.isEmpty, request.byteCount <= [UInt8].largeBytes else {
       return nil
     }
@@ -68,7 +70,7 @@ extension Worker {
       return nil
     }
     if case .none = facts.keys, reader.hiddenStamps.applies(to: index) { return nil }
-    return (index, facts.isWrite)
+    return (index, facts.isWrite, facts.isPlainWrite)
   }
 
   @inline(__always) func hasRoom(_ client: Client, forCommandOf byteCount: Int) -> Bool {
@@ -126,6 +128,53 @@ extension Worker {
     context.answer(
       client, due.position, UnsafeRawBufferPointer(rebasing: bytes[start..<end]), count: count)
     return end - start
+  }
+
+  /// Holds the replies to the link's first entry as one ``HeldReply``, if it consists of plain writes
+  /// that have all succeeded. Returns their length in bytes, or nil if `first` must go through
+  /// `deliver`.
+  @inline(never) func holdBatch(
+    _ link: Link, _ upstream: Upstream, _ first: Frame, _ bytes: UnsafeRawBufferPointer,
+    from start: Int
+  ) -> Int? {
+    guard first.isStatusOrNumber, let entry = link.queue.firstIfSent, entry.arePlainWrites,
+      entry.answered == 0, entry.tries == 0, link.isReady, !link.isDiscarding,
+      link.deferred.isEmpty,
+      link.wire?.sharesEnvelope(link.queue.answeredCount, count: entry.count) != false,
+      let client = clients[entry.client], upstream.held.conditions.master != .provisional,
+      !upstream.releasesWrites(under: client.durability)
+    else { return nil }
+    var (end, count) = (start + first.byteCount, UInt32(1))
+    while count < entry.count, let frame = link.scanner.peekPlain(in: bytes, from: end),
+      frame.isStatusOrNumber
+    {
+      end += frame.byteCount
+      count += 1
+    }
+    guard count == entry.count, upstream.clientOverHeldLimit(client, adding: end - start) == nil,
+      let commands = link.queue.firstEntryBytes({ Array($0) }),
+      let due = link.queue.takeReply(count: count)
+    else {
+      // The scanner may have stopped inside a later reply.
+      link.scanner.reset()
+      return nil
+    }
+    link.failureCount = 0
+    for _ in 0..<count { upstream.meter.answered(due) }
+    context.budget.refund(client, due.releasedBytes, count: Int(count))
+    let item = upstream.heldWrite(
+      due, upstream.replyFacts(.write, client.durability), commands,
+      UnsafeRawBufferPointer(rebasing: bytes[start..<end]), on: link)
+    item.count = count
+    upstream.hold(client, item)
+    upstream.envelopes.batchAnswered(on: link)
+    return end - start
+  }
+}
+
+extension Frame {
+  fileprivate var isStatusOrNumber: Bool {
+    replyOffset == 0 && (type == UInt8(ascii: "+") || type == UInt8(ascii: ":"))
   }
 }
 

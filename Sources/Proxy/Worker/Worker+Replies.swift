@@ -28,6 +28,12 @@ extension Worker {
           offset += byteCount
           continue
         }
+        if usesFastPaths, cluster == nil,
+          let byteCount = holdBatch(link, upstream, frame, bytes, from: offset)
+        {
+          offset += byteCount
+          continue
+        }
         let reply = UnsafeRawBufferPointer(rebasing: bytes[offset..<offset + frame.byteCount])
         offset += frame.byteCount
         receive(link, upstream, frame, reply)

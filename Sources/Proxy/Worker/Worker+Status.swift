@@ -87,7 +87,9 @@ extension Worker {
   /// Describes the differences between the accounting and the actual state. Any entry is a bug.
   package var miscounts: [String] {
     let items = router.upstreams.flatMap(\.held.items)
-    var (commands, bytes) = (items.count, items.reduce(0) { $0 + $1.command.count })
+    var (commands, bytes) = (
+      items.reduce(0) { $0 + Int($1.count) }, items.reduce(0) { $0 + $1.command.count }
+    )
     for link in links.all {
       for entry in link.queue.entries where entry.kind.hasPosition {
         commands += Int(entry.count - entry.answered)

@@ -31,9 +31,12 @@ final class ExactlyOnceSimulation {
   private var master: JournaledMaster { shard.master }
   private var isCluster: Bool { shard.isCluster }
 
-  init(seed: UInt64, isCluster: Bool, isExactlyOnce: Bool = true) {
+  init(seed: UInt64, isCluster: Bool, isExactlyOnce: Bool = true, usesFastPaths: Bool = true) {
     random = SimulationRandom(state: seed)
-    shard = StampedShard(isCluster: isCluster) { $0.isExactlyOnce = isExactlyOnce }
+    shard = StampedShard(isCluster: isCluster) {
+      ($0.isExactlyOnce, $0.usesFastPaths) = (isExactlyOnce, usesFastPaths)
+    }
+    rig.replyLog = []
     apps = (0..<5).map { _ in App(client: rig.connect()) }
   }
 

@@ -19,10 +19,12 @@ struct HeldMemory {
 
   mutating func writeSent() { dueCount += 1 }
 
-  mutating func add(_ replyBytes: Int) {
+  /// Adds `count` replies of this total size.
+  mutating func add(_ replyBytes: Int, count: Int) {
     byteCount += replyBytes
-    dueCount = max(0, dueCount - 1)
-    recentReplyBytes = max(replyBytes, recentReplyBytes - recentReplyBytes / 16)
+    dueCount = max(0, dueCount - count)
+    for _ in 0..<count { recentReplyBytes -= recentReplyBytes / 16 }
+    recentReplyBytes = max(replyBytes / count, recentReplyBytes)
   }
 
   mutating func remove(_ replyBytes: Int) { byteCount -= replyBytes }

@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import RESP
 
 /// A reply that is withheld from its client, because the write could still be lost.
-struct HeldReply {
+///
+/// It is a class, because each round visits it several times, and a copy retains six references.
+final class HeldReply {
   let due: DueReply
   var facts: ReplyFacts
+  /// How many consecutive writes of one client it answers.
+  var count: UInt32 = 1
   /// The command, in case it must be retried.
-  var command: [UInt8] = []
-  var reply: [UInt8] = []
+  let command: [UInt8]
+  let reply: [UInt8]
   /// Whether the delay counts as a wait, as opposed to a brief check within this process.
   var isWait = true
   /// Whether its latency is recorded when the hold ends.
@@ -20,4 +25,36 @@ struct HeldReply {
   /// For `EXEC`, the transaction's commands if it can be restarted.
   var transaction: QueuedCommands?
   var pop: PopOffset?
+
+  init(
+    due: DueReply, facts: ReplyFacts, command: [UInt8] = [], reply: [UInt8] = [], firstRound: UInt64
+  ) {
+    self.due = due
+    self.facts = facts
+    self.command = command
+    self.reply = reply
+    self.firstRound = firstRound
+  }
+
+  /// One reply for each write, because errors and retries apply to single commands.
+  func split() -> [HeldReply] {
+    guard count > 1 else { return [self] }
+    var requests = RequestScanner(limits: ScanLimits())
+    var replies = ReplyScanner(limits: ScanLimits(frameBytesMax: .max, lineBytesMax: .max))
+    var (due, commandStart, replyStart) = (due, 0, 0)
+    return (0..<count).map { _ in
+      guard
+        let request = command.withUnsafeBytes({ try? requests.next(in: $0, from: commandStart) }),
+        let frame = reply.withUnsafeBytes({ try? replies.next(in: $0, from: replyStart) })
+      else { preconditionFailure("a batch consists of whole commands and replies") }
+      let part = HeldReply(
+        due: due, facts: facts, command: Array(command[commandStart...].prefix(request.byteCount)),
+        reply: Array(reply[replyStart...].prefix(frame.byteCount)), firstRound: firstRound)
+      (part.isWait, part.isTimed, part.coverage, part.stamp) = (isWait, isTimed, coverage, stamp)
+      due.position += 1
+      commandStart += request.byteCount
+      replyStart += frame.byteCount
+      return part
+    }
+  }
 }

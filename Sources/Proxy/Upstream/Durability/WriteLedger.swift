@@ -35,7 +35,8 @@ struct WriteLedger {
     let mayLackStamp: Bool =
       item.reply.first == UInt8(ascii: "-")
       || item.due.kind == .transactionEnd && item.reply.withUnsafeBytes { ServerReply.isNull($0) }
-    confirmed(mayLackStamp ? nil : item.stamp, at: now)
+    let stamp = mayLackStamp ? nil : item.stamp
+    for _ in 0..<item.count { confirmed(stamp, at: now) }
   }
 
   mutating func confirmed(_ stamp: Stamp?, at now: Int64) {

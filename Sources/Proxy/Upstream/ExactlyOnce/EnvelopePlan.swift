@@ -38,11 +38,22 @@ struct EnvelopePlan {
   /// trip for each command that cannot join.
   private(set) var isAbandoned = false
 
+  /// Adds commands that all need a stamp. Returns false, and adds none, unless they all fit.
+  mutating func add(writes entry: InFlightEntry) -> Bool {
+    guard fits(Int(entry.count), byteCount: entry.byteCount) else { return false }
+    inside.count += Int(entry.count)
+    inside.byteCount += entry.byteCount
+    return true
+  }
+
+  private func fits(_ count: Int, byteCount: Int) -> Bool {
+    behind.count == 0 && inside.count + count <= Self.commandsMax
+      && inside.byteCount + byteCount <= Self.bytesMax
+  }
+
   /// Returns false if this command, and all later ones, are not part of the plan.
   mutating func add(_ role: Role, byteCount: Int) -> Bool {
-    let fits =
-      behind.count == 0 && inside.count < Self.commandsMax
-      && inside.byteCount + byteCount <= Self.bytesMax
+    let fits = fits(1, byteCount: byteCount)
     switch role {
     case .needsStamp where fits: inside.add(byteCount)
     case .needsOwnEnvelope: isAbandoned = true

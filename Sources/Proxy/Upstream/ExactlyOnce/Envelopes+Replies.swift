@@ -17,12 +17,17 @@ extension Envelopes {
       guard wire.envelope?.claimsLine(startingWith: first, due: due) == true else { break }
       let end = bytes[offset...].firstIndex(of: UInt8(ascii: "\n")).map { $0 + 1 }
       let part = bytes[offset..<(end ?? bytes.count)]
-      wire.line += UnsafeRawBufferPointer(
-        rebasing: part.prefix(Self.lineBytesMax - wire.line.count))
+      let kept = UnsafeRawBufferPointer(rebasing: part.prefix(Self.lineBytesMax - wire.line.count))
       offset = part.endIndex
-      guard end != nil else { break }
-      let event = wire.line.withUnsafeBytes { wire.envelope?.receive($0) }
-      wire.line.removeAll(keepingCapacity: true)
+      let event: Envelope.Event?
+      if end != nil, wire.line.isEmpty {
+        event = wire.envelope?.receive(kept)
+      } else {
+        wire.line += kept
+        guard end != nil else { break }
+        event = wire.line.withUnsafeBytes { wire.envelope?.receive($0) }
+        wire.line.removeAll(keepingCapacity: true)
+      }
       if let event, let envelope = wire.envelope { handle(event, of: envelope, link, wire) }
     }
     return offset
@@ -54,6 +59,13 @@ extension Envelopes {
     } else {
       deliver(reply)
     }
+    if link.queue.answeredCount >= envelope.commands.upperBound { end(link, wire) }
+  }
+
+  /// The fast path has consumed replies for which ``Wire/sharesEnvelope(_:count:)`` was true.
+  func batchAnswered(on link: Link) {
+    guard let wire = link.wire, let envelope = wire.envelope else { return }
+    envelope.stamp.sender = nil
     if link.queue.answeredCount >= envelope.commands.upperBound { end(link, wire) }
   }
 

@@ -7,7 +7,9 @@ extension Envelopes {
   func wrapEachWrite(_ link: Link, _ wire: Wire) {
     var writes: [(number: UInt64, bytes: Range<Int>)] = []
     var end = 0
-    reader.forEachUnsent(link.queue) { entry, number, unsentBytes, arguments in
+    reader.forEachUnsent(link.queue) { _, _ in
+      false
+    } command: { entry, number, unsentBytes, arguments in
       if unsentBytes == arguments.frame.count,
         role(of: arguments, in: entry).unbatched == .needsOwnEnvelope
       {

@@ -33,6 +33,13 @@ struct Envelopes: UpstreamComponent {
 
     var hasEnvelopes: Bool { envelope != nil || !singleEnvelopes.isEmpty }
 
+    /// Whether these commands were all executed in the current envelope, or no envelope is open.
+    func sharesEnvelope(_ first: UInt64, count: UInt32) -> Bool {
+      guard let envelope else { return singleEnvelopes.isEmpty }
+      return !envelope.isAborted && envelope.commands.contains(first)
+        && first + UInt64(count) <= envelope.commands.upperBound
+    }
+
     func stamp(of command: UInt64) -> Stamp? {
       envelope?.commands.contains(command) == true
         ? envelope?.stamp : singleEnvelopes.stamp(of: command)
@@ -80,7 +87,11 @@ struct Envelopes: UpstreamComponent {
     guard link.queue.mayHaveUnsentWrite else { return }
     guard configuration.cluster == nil else { return wrapEachWrite(link, wire) }
     var (plan, first) = (EnvelopePlan(), UInt64?.none)
-    reader.forEachUnsent(link.queue) { entry, number, unsentBytes, arguments in
+    reader.forEachUnsent(link.queue) { entry, number in
+      first = first ?? number
+      return entry.arePlainWrites && wire.refused.allSatisfy { $0 < number }
+        && clients[entry.client]?.usesStamps == true && plan.add(writes: entry)
+    } command: { entry, number, unsentBytes, arguments in
       first = first ?? number
       let role =
         unsentBytes < arguments.frame.count ? .staysOutside : role(of: arguments, in: entry)

@@ -33,7 +33,7 @@ extension Upstream {
       return complete(client, due, reply)
     }
     limitHeld(for: client)
-    var item = heldReply(.init(bytes: Array(reply), content: .data), of: client, due, command)
+    let item = heldReply(.init(bytes: Array(reply), content: .data), of: client, due, command)
     item.firstRound = held.barrier.firstRound(coveringReplyOn: link.id)
     item.stamp = link.wire?.stamp(of: link.queue.answeredCount - 1)
     hold(client, item)
@@ -63,7 +63,7 @@ extension Upstream {
     _ reply: WriteAttempt.Reply, of client: Client, _ due: DueReply, _ command: [UInt8],
     _ stamp: Stamp?, transaction: QueuedCommands? = nil
   ) {
-    var item = heldReply(reply, of: client, due, command)
+    let item = heldReply(reply, of: client, due, command)
     client.writeGeneration = view.generation
     (item.stamp, item.transaction) = (stamp, transaction)
     hold(client, item)

@@ -80,6 +80,8 @@ struct InFlightEntry {
   var kind: EntryKind
   /// The client asked for no reply (`CLIENT REPLY OFF`).
   var isSilent: Bool
+  /// Whether every command is known to be a plain write (``CommandRow/isPlainWrite``).
+  var arePlainWrites = false
   /// How many times Redis has rejected the command. Nonzero only if ``count`` is 1.
   var tries: UInt8 = 0
   /// The class for the latency since ``sentMicroseconds``; nil if it is not measured.
@@ -90,7 +92,7 @@ struct InFlightEntry {
 /// The command that the next reply of a link answers.
 struct DueReply {
   let client: SlotID<Client>
-  let position: UInt64
+  var position: UInt64
   let kind: EntryKind
   let isSilent: Bool
   let releasedBytes: Int
@@ -149,7 +151,7 @@ struct InFlightQueue {
   mutating func append(
     _ command: UnsafeRawBufferPointer, client: SlotID<Client>, position: UInt64, kind: EntryKind,
     isSilent: Bool = false, isSingle: Bool = false, traffic: TrafficClass? = nil,
-    nowMicroseconds: Int64 = 0, count: UInt32 = 1
+    nowMicroseconds: Int64 = 0, count: UInt32 = 1, arePlainWrites: Bool = false
   ) {
     let isBehindOthers = !bytes.isEmpty
     bytes.append(contentsOf: command)
@@ -161,6 +163,7 @@ struct InFlightQueue {
       entries[last].sentMicroseconds == nowMicroseconds,
       entries[last].position + UInt64(entries[last].count) == position
     {
+      if !arePlainWrites { entries[last].arePlainWrites = false }
       entries[last].count += count
       entries[last].byteCount += command.count
       return
@@ -168,7 +171,8 @@ struct InFlightQueue {
     entries.append(
       InFlightEntry(
         client: client, position: position, byteCount: command.count, count: count, answered: 0,
-        kind: kind, isSilent: isSilent, traffic: traffic, sentMicroseconds: nowMicroseconds))
+        kind: kind, isSilent: isSilent, arePlainWrites: arePlainWrites, traffic: traffic,
+        sentMicroseconds: nowMicroseconds))
   }
 
   /// Adds a large command without copying it, which would stall all of the worker's clients.
