@@ -130,9 +130,9 @@ extension Worker {
     return end - start
   }
 
-  /// Holds the replies to the link's first entry as one ``HeldReply``, if it consists of plain writes
-  /// that have all succeeded. Returns their length in bytes, or nil if `first` must go through
-  /// `deliver`.
+  /// Holds the replies to the link's first entry as one ``HeldReply``, if it consists of plain
+  /// writes that have all succeeded. Returns their length in bytes, or nil if `first` must go
+  /// through `deliver`.
   @inline(never) func holdBatch(
     _ link: Link, _ upstream: Upstream, _ first: Frame, _ bytes: UnsafeRawBufferPointer,
     from start: Int

@@ -23,4 +23,25 @@ import Testing
       #expect(shard.run(for: 200) == [reply], "HOLDFAST_SEED=\(seed)")
     }
   }
+
+  @Test func aSlowReplicaDelaysNoWriteEvenAfterAcknowledgingOne() {
+    var random = SimulationRandom(state: 1)
+    let shard = LaggingShard(isCluster: false) {
+      ($0.durability, $0.usesInSyncSet) = (.replicated(.all, timeoutMilliseconds: 2000), true)
+      $0.hostLoss = HostLossTiming(limitMilliseconds: 600)
+    }
+    shard.hasMajority = true
+    shard.publish { $0.roster?.slow = [NodeAddress(host: "127.0.0.1", port: 2)] }
+    shard.redis.server.log = []
+    for _ in 0..<40 {
+      shard.lags = random.pick([[1: 0, 2: 0], [1: 0, 2: 200], [1: 10, 2: 0]])
+      #expect(shard.send("SET a 1", for: 30) == ["+OK"])
+      if random.chance(20) { _ = shard.run(for: 500) }
+    }
+    #expect(!shard.redis.server.log.contains("WAIT 2 50"))
+
+    (shard.hasMajority, shard.lags) = (false, [1: 0])
+    _ = shard.run(for: 500)
+    #expect(shard.send("SET a 1", for: 500) == [], "it may have been promoted meanwhile")
+  }
 }

@@ -4,7 +4,7 @@ import Proxy
 import ProxyTestKit
 import RESP
 
-/// A master, with Sentinel or as a cluster's only shard, whose two replicas each have their own lag.
+/// A master, with Sentinel or as a cluster's only shard, with two replicas that can lag.
 final class LaggingShard {
   private static let slots = (0..<HashSlot.count).reduce(into: SlotMap()) { $0[$1] = 0 }
 

@@ -187,9 +187,11 @@ struct HeldReplies {
       isProbing || upcoming?.needsIdentities(replication) == true
       || writeLease?.needsIdentities(view, at: Instant(now)) == true
       || items.contains { $0.facts.needsIdentities(replication) }
-    let expectsLag = items.contains {
-      $0.facts.progress.reachedCount >= 0 && conditions.wantedReplicas(for: $0.facts) != nil
-    }
+    let expectsLag =
+      replication.slowCount > 0 && identifiesReplicas
+      || items.contains {
+        $0.facts.progress.reachedCount >= 0 && conditions.wantedReplicas(for: $0.facts) != nil
+      }
     return barrier.ask(
       for: count, identifiesReplicas: identifiesReplicas, expectsLag: expectsLag, on: link, at: now)
   }
@@ -222,6 +224,7 @@ struct HeldReplies {
     let isAnyJoining = answer?.progress?.replicas.contains { $0.offset == 0 } ?? false
     for index in items.indices where items[index].firstRound <= barrier.round {
       var reply = items[index].facts
+      reply.progress.roundCount += 1
       reply.progress.offset = reply.progress.offset ?? answer?.progress?.offset
       reply.progress.reachedCount = max(
         reply.progress.reachedCount,
@@ -260,8 +263,11 @@ struct HeldReplies {
       // A revocation counts as confirmed only if a replica has it, or the master has none.
       let fewest = reply.purpose == .write ? minReplicas : min(1, replication.promotableCount)
       let isSufficient = coverage.isSufficient(minReplicas: fewest)
+      // A slow replica that happens to have this write must not be awaited for the next one.
+      let promptCount = max(fewest, connected.count { $0.offset ?? 0 > 0 } - replication.slowCount)
       conditions.replication.inSyncCount =
-        isSufficient ? coverage.holderCount : min(replication.inSyncCount, connected.count)
+        isSufficient
+        ? min(coverage.holderCount, promptCount) : min(replication.inSyncCount, connected.count)
       return (isSufficient, coverage)
     }
     guard let roster = view.roster else { return nil }

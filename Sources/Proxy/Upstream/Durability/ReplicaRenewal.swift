@@ -32,8 +32,8 @@ struct ReplicaRenewal {
   private var rejectedAt: Instant?
   /// The count for the next `WAIT`. It grows if the wrong replicas satisfy the last one.
   private var nextCount = 1
-  /// The oldest rounds that no replica, and not the whole set, has confirmed. A slow replica reaches
-  /// their offsets during a later one.
+  /// The oldest rounds that no replica, and not the whole set, has confirmed. A slow replica
+  /// reaches their offsets during a later one.
   private var pending: (any: Round?, all: Round?)
 
   func wasJustRejected(at now: Instant) -> Bool {
@@ -45,7 +45,7 @@ struct ReplicaRenewal {
     return max(nextCount, view.availableReplicaCount ?? 0)
   }
 
-  mutating func votersReturned() { trust = .none }
+  mutating func votersReturned() { (trust, nextCount) = (.none, 1) }
 
   mutating func roundRejected(at now: Instant) { (hasRoundFailed, rejectedAt) = (true, now) }
 
@@ -93,9 +93,10 @@ struct ReplicaRenewal {
       return answer.count >= max(1, view.replicaCount) ? askedAt : nil
     }
     return Self.confirmation(answer, askedAt, &pending.all) { offset, replicas in
-      // A promoted replica looks like a lagging one until the master drops its connection.
-      view.inSyncCoverage(of: offset, replicas, earlierOffset: 0)?.isSufficient(minReplicas: 1)
-        == true
+      // A promoted replica looks like a slow one until the master drops its connection.
+      (view.slowReplicaCount == 0 || replicas.allSatisfy { $0.offset ?? offset >= offset })
+        && view.inSyncCoverage(of: offset, replicas, earlierOffset: 0)?.isSufficient(minReplicas: 1)
+          == true
     }
   }
 

@@ -108,11 +108,18 @@ struct WriteLease {
     term.isRenewalDue(at: now) && now.isWithin(renewalInterval, of: wantedAt)
   }
 
+  /// Whether a round would have to wait for a slow replica, and so delay the writes behind it.
+  private func isLeftToVoters(_ view: MasterView, at now: Instant) -> Bool {
+    !term.covers(now) && view.slowReplicaCount > 0 && !view.mayBeCutOff
+      && !view.isConfirmationOverdue
+  }
+
   /// Returns the replica count for a round, or nil if the write lease needs none.
   ///
   /// - Parameter isAwaited: Whether a reply is held for the write lease.
   func wantedReplicas(isAwaited: Bool, _ view: MasterView, at now: Instant) -> Int? {
     guard isAwaited || isWanted(at: now) && !replicas.wasJustRejected(at: now) else { return nil }
+    if isLeftToVoters(view, at: now) { return nil }
     return replicas.wantedCount(view, hasLapsed: !term.covers(now))
   }
 
@@ -143,6 +150,7 @@ struct WriteLease {
       !now.isWithin(Self.requestInterval, of: votersAskedAt),
       // The barrier's connection may be down, or its `WAIT` may be one for more replicas.
       view.availableReplicaCount == 0 || replicas.hasRoundFailed || replicas.needsVoters
+        || isLeftToVoters(view, at: now)
         || (now - (awaitedSince ?? readWantedSince ?? now)).count > Barrier.sliceMilliseconds
     else { return false }
     (votersAskedAt, replicas.needsVoters) = (now, true)

@@ -18,6 +18,7 @@ struct ReplyFacts {
     var offset: UInt64?
     /// Whether the replicas that a failover could promote have the write.
     var isOnPromotable = false
+    var roundCount = 0
     /// How many rounds have found it on fewer than `durability.minReplicas`.
     var shortRoundCount = 0
   }
@@ -68,8 +69,10 @@ struct ReplyFacts {
     let expected =
       replicas == .inSync
       ? replication.inSyncCount : purpose == .confirmation ? replication.expectedCount : 0
+    // A slow replica may have answered first, and one more would then mean waiting for it again.
+    let spared = progress.roundCount == 1 ? replication.slowCount : 0
     // If the wrong replicas satisfied the last `WAIT`, the next one must wait for more.
-    return max(needed, expected, min(progress.reachedCount, Int(Int32.max)) + 1)
+    return max(needed, expected, min(progress.reachedCount, Int(Int32.max)) + 1 - spared)
   }
 
 }

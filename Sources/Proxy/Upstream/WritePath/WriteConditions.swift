@@ -73,11 +73,15 @@ struct ReplicationFacts {
   /// for the in-sync set. Both are only hints for the first `WAIT`.
   private(set) var expectedCount = 0
   var inSyncCount = 0
+  /// The connected replicas that in-sync writes need not wait for.
+  private(set) var slowCount = 0
 
   mutating func follow(_ view: MasterView) {
     hasRoster = view.roster != nil
     hasUnpromotable = view.roster?.hasUnpromotable ?? false
     promotableCount = view.replicaCount
     expectedCount = view.roster?.expectedCount ?? 0
+    if view.slowReplicaCount > slowCount { inSyncCount = min(inSyncCount, 1) }
+    slowCount = view.slowReplicaCount
   }
 }
