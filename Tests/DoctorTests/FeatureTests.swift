@@ -20,6 +20,7 @@ struct FeatureTests {
   func everyPermissionOfAnEnabledFeatureIsReported(kind: DeploymentKind, feature: Feature) {
     for permission in feature.permissions(in: kind) {
       let found = findings { facts in
+        facts.avoidsSlowNodes = true
         if kind != .sentinel { facts.masterName = nil }
         if kind == .cluster { facts.cluster = ClusterFacts() }
         if permission.isForSentinels {

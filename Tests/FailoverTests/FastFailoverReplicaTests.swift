@@ -13,12 +13,14 @@ import Testing
   ///   - records: What a sentinel, from 1 to 3, lists for them.
   private static func isFailoverRequested(
     offsets: (UInt64, UInt64), firstReplica: TrackerDriver.Node? = nil,
+    speeds: NodeSpeeds = NodeSpeeds(),
     records: (Int) -> [ReplicaRecord]
   ) -> Bool {
     var driver = TrackerDriver { $0.fastFailover = .refused }
     driver.downAfterMilliseconds = 5000
     driver.nodes[master] = .master(at: 1000)
     for number in 1...3 { driver.poll(number, names: master, replicas: records(number)) }
+    driver.send(speeds: speeds)
     driver.pass(1000)
     driver.nodes = [
       master: .dead, first: firstReplica ?? .replica(at: offsets.0),
@@ -43,6 +45,16 @@ import Testing
 
   @Test func equalReplicasAreSafeWhateverTheRecordsSay() {
     #expect(Self.isFailoverRequested(offsets: (1500, 1500)) { _ in Self.records((700, 900)) })
+  }
+
+  @Test(arguments: [
+    NodeSpeeds(slow: [second]), NodeSpeeds(stalled: [second]), NodeSpeeds(suspected: [second]),
+  ])
+  func aSlowReplicaMustHaveEveryWrite(speeds: NodeSpeeds) {
+    let records = { (_: Int) in Self.records((1400, 900)) }
+    #expect(Self.isFailoverRequested(offsets: (1500, 1200), records: records))
+    #expect(!Self.isFailoverRequested(offsets: (1500, 1200), speeds: speeds, records: records))
+    #expect(Self.isFailoverRequested(offsets: (1500, 1500), speeds: speeds, records: records))
   }
 
   /// The sentinel may refresh either record before it selects, so the complete replica's record

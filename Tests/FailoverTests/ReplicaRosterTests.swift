@@ -40,6 +40,25 @@ import Testing
       of: 10, offsets.map { ConnectedReplica(address: $0, offset: $1) }, earlierOffset: 0)
   }
 
+  @Test func aSlowReplicaIsLeftOutOnlyForAHealthyOneThatSentinelPrefers() {
+    func isLeftOut(
+      slow: Set<NodeAddress>, priority: Int = 100, _ offsets: [NodeAddress: UInt64?]
+    ) -> Bool {
+      var driver = driver([
+        ReplicaRecord(address: b, offset: 5),
+        ReplicaRecord(address: c, priority: priority, offset: 5),
+      ])
+      driver.send(speeds: NodeSpeeds(slow: slow))
+      return inSync(driver, offsets)?.missing.contains { $0.name == "\(c)" } == false
+    }
+    #expect(isLeftOut(slow: [c], [b: 10, c: 9]))
+    #expect(!isLeftOut(slow: [], [b: 10, c: 9]))
+    #expect(!isLeftOut(slow: [b, c], [b: 10, c: 9]))
+    #expect(!isLeftOut(slow: [c], [b: 9, c: 9]))
+    #expect(!isLeftOut(slow: [c], [b: 10]))
+    #expect(!isLeftOut(slow: [c], priority: 1, [b: 10, c: 9]))
+  }
+
   private func isSet(of other: ReplicaRecord, _ offset: UInt64??, only member: ReplicaRecord)
     -> Bool
   {

@@ -74,6 +74,10 @@ struct TrackerDriver {
     perform(tracker.process(.hostLoss(event), nowMilliseconds: now))
   }
 
+  mutating func send(speeds: NodeSpeeds) {
+    perform(tracker.process(.nodeSpeeds(speeds), nowMilliseconds: now))
+  }
+
   private mutating func perform(_ actions: [MonitorAction]) {
     var due = collect(actions)
     var rounds = 0

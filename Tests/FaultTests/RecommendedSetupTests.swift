@@ -78,6 +78,7 @@ struct RecommendedSetupTests {
           hostLossMilliseconds: 600
           slowReads: fail
           sessionLeaseMilliseconds: 5000
+          avoidSlowNodes: true
         durability:
           mode: replicated
           replicas: in-sync

@@ -25,6 +25,10 @@ struct RedundancyReportTests {
     #expect(Health(snapshot).headline == (isAtRisk ? "Serving, at risk" : "Serving"))
     #expect(snapshot.metrics.contains("\nholdfast_redundant \(isAtRisk ? 0 : 1)\n"))
     #expect(snapshot.metrics.contains(#"replicas="in-sync",min_replicas="1""#) == isInSync)
+    snapshot.monitor.layout?.slowNodes = [nodes[2]]
+    #expect(Health(snapshot).headline == "Serving, at risk")
+    #expect(snapshot.metrics.contains(#"holdfast_node_slow{node="a:1"} 0"#))
+    #expect(snapshot.metrics.contains(#"holdfast_node_slow{node="c:1"} 1"#))
   }
 
   @Test func aFixedAddressPromisesNothing() {

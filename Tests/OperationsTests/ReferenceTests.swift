@@ -23,7 +23,8 @@ struct ReferenceTests {
     ]
     snapshot.monitor.cluster = .sample
     snapshot.monitor.layout = ServerLayout(
-      isCluster: true, voters: .init(ready: [], knownCount: 0), shards: [])
+      isCluster: true, voters: .init(ready: [], knownCount: 0),
+      shards: [.init(master: node, replicas: [], minReplicasToWrite: 0)])
     snapshot.traffic = Traffic(commandCount: 0)
     snapshot.links = [
       UpstreamView(

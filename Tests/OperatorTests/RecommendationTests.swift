@@ -80,7 +80,7 @@ struct RecommendationTests {
     #expect(!result.warnings.contains { $0.contains("Add two replicas") })
   }
 
-  @Test(arguments: 0..<32) func theDaemonAcceptsEveryCombinationOfOptions(bits: Int) throws {
+  @Test(arguments: 0..<64) func theDaemonAcceptsEveryCombinationOfOptions(bits: Int) throws {
     let declined = Set(Feature.allCases.enumerated().filter { bits >> $0.0 & 1 == 1 }.map(\.1))
     var request = SetupRequest(addresses: ["a", "b"])
     request.master = "m"
@@ -94,6 +94,7 @@ struct RecommendationTests {
     #expect(
       settings.hostLossMilliseconds
         == (declined.isDisjoint(with: [.fastFailover, .hostLoss]) ? 600 : 0))
+    #expect(settings.avoidsSlowNodes != declined.contains(.slowNodes))
     #expect(settings.durability.isInSync != declined.contains(.durability))
     #expect(
       settings.durability.exactlyOnce == declined.isDisjoint(with: [.durability, .exactlyOnce]))
@@ -105,7 +106,7 @@ struct RecommendationTests {
       !recommend { $0.nodes[1].info["redis_version"] = "6.2.14" }.features.contains(.exactlyOnce))
     let channel = try deniedPermission("PUBLISH", .keyOrChannel)
     let result = recommend { $0.nodes[1].deniedPermissions = [channel] }
-    #expect(result.features == [.fastFailover, .repointing])
+    #expect(result.features == [.fastFailover, .repointing, .slowNodes])
     #expect(result.serverCommands.first?.hasSuffix("SETUSER default '&holdfast:barrier'") == true)
   }
 

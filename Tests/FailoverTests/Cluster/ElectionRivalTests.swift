@@ -10,7 +10,9 @@ struct ElectionRivalTests {
   private let addresses = (0..<3).map { NodeAddress(host: "a\($0)", port: 7000) }
 
   /// The master last reported offset 100, and the candidate has reached 110.
-  private func isForced(siblingAt offset: UInt64, history: String, _ link: Link) -> Bool {
+  private func isForced(
+    siblingAt offset: UInt64, history: String, _ link: Link, isSlow: Bool = false
+  ) -> Bool {
     var master = NodeIdentity(
       role: "master", runID: "0", offset: 100, replicationID: "current",
       secondReplicationID: "former")
@@ -23,7 +25,8 @@ struct ElectionRivalTests {
     let candidate = NodeIdentity(role: "slave", runID: "1", offset: 110, replicationID: "current")
     let sibling = NodeIdentity(role: "slave", runID: "2", offset: offset, replicationID: history)
     return CandidateSelection.laggingRival(
-      among: [(addresses[1], candidate), (addresses[2], sibling)], bestOffset: 110, master) == nil
+      among: [(addresses[1], candidate), (addresses[2], sibling)], bestOffset: 110, master,
+      avoided: isSlow ? [addresses[2]] : []) == nil
   }
 
   @Test(arguments: Link.allCases) func onlyAReplicatingSiblingMayLackTheLastWrites(link: Link) {
@@ -31,6 +34,11 @@ struct ElectionRivalTests {
     #expect(isForced(siblingAt: 105, history: "current", link) == (link == .replicating))
     #expect(!isForced(siblingAt: 99, history: "current", link))
     #expect(!isForced(siblingAt: 50, history: "former", link))
+  }
+
+  @Test func aSlowSiblingMustHaveEveryWrite() {
+    #expect(isForced(siblingAt: 110, history: "current", .replicating, isSlow: true))
+    #expect(!isForced(siblingAt: 109, history: "current", .replicating, isSlow: true))
   }
 
   @Test func aSiblingThatHasNeverSynchronizedIsNoRival() {

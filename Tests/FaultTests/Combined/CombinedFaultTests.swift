@@ -10,12 +10,12 @@ import Testing
 struct CombinedFaultTests {
   private static let explorationTime = TestRun.explorationTime("HOLDFAST_NEMESIS_SECONDS")
   private static let modes = [Scenario.Mode.sentinel, .cluster]
-  /// A host cannot be lost on the loopback interface. `Integration/HostLoss` covers that.
+  /// A host or a path cannot be lost on loopback. `Integration/HostLoss` covers that.
   private static let longEvents = Scenario.Event.allCases.filter {
-    ![.hostLoss, .crash].contains($0)
+    ![.hostLoss, .replicaLag, .crash].contains($0)
   }
   private static let controls = Scenario.Control.all.filter {
-    $0.brokenRule != nil && $0.scenario.event != .hostLoss
+    $0.brokenRule != nil && ![.hostLoss, .replicaLag].contains($0.scenario.event)
   }
 
   // MARK: The recommended setup

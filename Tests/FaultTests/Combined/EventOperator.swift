@@ -95,6 +95,7 @@ struct EventOperator: Sendable {
     // The configuration file keeps the setting, so a restart loads the outdated file.
     case .stopPersisting: try await send(["CONFIG", "SET", "appendonly", "no"], to: node)
     case .stopReplicating: node.relay?.cutSources = Set(replicas.compactMap(\.source))
+    case .lag, .catchUp: preconditionFailure("only the host lab can cut one replication link")
     case .fillDisk: try await failSnapshots(of: node)
     case .freeDisk:
       try FileManager.default.removeItem(atPath: await snapshotPath(of: node))

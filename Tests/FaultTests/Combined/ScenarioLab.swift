@@ -92,6 +92,7 @@ extension Scenario.Settings {
   fileprivate var daemonArguments: [String] {
     var arguments = setting(
       "failover.waitMilliseconds=\(waitMilliseconds)", "failover.fastFailover=\(usesFastFailover)",
+      "failover.avoidSlowNodes=\(avoidsSlowNodes)",
       "failover.repointReplicas=\(repointsReplicas)",
       "durability.exactlyOnce=\(isExactlyOnce)",
       "failover.slowReads=\(retriesSlowReads ? "retry" : "fail")",

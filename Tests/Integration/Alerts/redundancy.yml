@@ -11,6 +11,17 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{alertname="HoldfastAtRisk", instance="lasting"}', value: 1}]
+  - name: a slow node raises one alert, and a brief mark none
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_node_slow{instance="a", node="lasting"}', values: '1x10'}
+      - {series: 'holdfast_node_slow{instance="b", node="lasting"}', values: '1x10'}
+      - {series: 'holdfast_trouble{instance="a", part="slow-node"}', values: '1x10'}
+      - {series: 'holdfast_node_slow{instance="a", node="brief"}', values: '0x8 1x1'}
+    promql_expr_test:
+      - expr: count by (alertname, node) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="HoldfastSlowNode", node="lasting"}', value: 1}]
   - name: durability is compared only within a deployment
     interval: 1m
     input_series:

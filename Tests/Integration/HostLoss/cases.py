@@ -8,6 +8,7 @@ import cut_off_logout
 import event_check
 import exactly_once
 import guarded_starts
+import slow_replicas
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
@@ -77,6 +78,14 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "partition, asynchronous", Case(partial(partition, is_durable=False), small, NO_DURABILITY)
     yield "partial partition", Case(partial_partition, plain)
     yield "lost replica", Case(lost_replica, plain)
+    sick = {"slow replica": Case(
+        slow_replicas.throttled, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))}
+    if not plain.is_cluster:
+        sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
+    for name, case in sick.items():
+        yield name, case
+        yield f"control, {name} without avoidance", replace(
+            case, init_options=("--no-avoid-slow-nodes",), control_symptom=slow_replicas.AWAITED)
     yield "lost master", Case(lost_master, plain)
     yield "lost master, TLS and ACLs", Case(lost_master, secured)
     yield "lost master, asynchronous", Case(partial(lost_master, is_durable=False), small, NO_DURABILITY)
@@ -119,6 +128,8 @@ QUICK = (
     "sentinel: partition, asynchronous",
     "cluster: partition, asynchronous",
     "cluster: partition",
+    "cluster: slow replica",
+    "sentinel: slow replica",
     "cluster: reboot",
     "cluster: replica restarts",
     "sentinel: clean restart, ACLs",
@@ -135,6 +146,7 @@ QUICK = (
     "sentinel: control, lost master without durability",
     "cluster: control, lost master without durability",
     "sentinel: control, partition without the write lease",
+    "sentinel: replica cut from its master",
     "cluster: kill",
     "sentinel: lost host",
     "sentinel: switchover",

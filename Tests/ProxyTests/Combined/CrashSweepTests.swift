@@ -9,7 +9,7 @@ import Testing
 @Suite struct CrashSweepTests {
   private static let modes: [Scenario.Mode] = [.sentinel, .cluster]
   private static let events: [Scenario.Event] =
-    [.replicaRestart] + (TestRun.isLong ? [.replicaJoin, .replicaStall, .reboot] : [])
+    [.replicaRestart, .replicaLag] + (TestRun.isLong ? [.replicaJoin, .replicaStall, .reboot] : [])
   private static let lossRules: [Scenarios.Finding.Rule] = [
     .lostWrite, .lostJob, .lostSession, .lostLock, .revivedSession, .wrongResult,
   ]

@@ -47,6 +47,8 @@ extension ScenarioSimulation {
     case .outage: advance(within: SimulatedServers.outageMilliseconds) { false }
     case .stopPersisting: for index in target.nodes { servers.stopPersisting(index) }
     case .stopReplicating: for index in replicas { servers.nodes[index].isLagging = true }
+    case .lag: for node in nodes { node.isLagging = true }
+    case .catchUp: for node in nodes { node.isLagging = false }
     case .fillDisk: for node in nodes { node.isDiskFull = true }
     case .freeDisk: for node in nodes { node.isDiskFull = false }
     case .failOver:

@@ -16,6 +16,7 @@ final class SimulatedClusterHost {
   private let servers: SimulatedServers
   private let locks: SimulatedLocks
   private let heartbeats: SimulatedHeartbeats?
+  private let sampler: SimulatedSampler
   private unowned let model: SimulatedCluster
   private(set) var tracker: ClusterTracker
   private var nextTrackerTick: Int64 = 0
@@ -40,6 +41,7 @@ final class SimulatedClusterHost {
     rig.makeDeterministic(seed: scenario.seed)
     locks = SimulatedLocks(rig, seed: scenario.seed)
     heartbeats = configuration.hostLoss.map(SimulatedHeartbeats.init)
+    sampler = SimulatedSampler(servers)
     servers.onExit = { [unowned self] in send(.closed($0.address), after: 1) }
     rig.isReachable = { [unowned self] in node(at: $0).condition != .dead }
     rig.onClusterReport = { [unowned self] in send(.reported($0), after: 1) }
@@ -57,6 +59,9 @@ final class SimulatedClusterHost {
       rig.worker.tick(nowMilliseconds: model.now)
     }
     for event in heartbeats?.watch(masters, at: model.now) ?? [] { handle(.hostLoss(event)) }
+    if let speeds = sampler.watch(tracker.view.shards, at: model.now) {
+      handle(.nodeSpeeds(speeds))
+    }
     servers.hold(tracker.holds)
     locks.step()
     rig.endIteration()

@@ -11,6 +11,7 @@ final class SimulatedSentinels: SimulatedDeployment {
   let servers: SimulatedServers
   private let locks: SimulatedLocks
   private let heartbeats: SimulatedHeartbeats?
+  private let sampler: SimulatedSampler
   /// The manual says that writes wait for a failover whose leader has died, until their deadline.
   private var leaderTimeoutEnd: Int64 = 0
 
@@ -24,6 +25,7 @@ final class SimulatedSentinels: SimulatedDeployment {
     locks = SimulatedLocks(model.rig, seed: scenario.seed)
     heartbeats = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds).map(
       SimulatedHeartbeats.init)
+    sampler = SimulatedSampler(servers)
     servers.onExit = { [unowned model] node in
       model.after(0...2) { model.feed(.nodeClosed(node.address)) }
     }
@@ -64,6 +66,7 @@ final class SimulatedSentinels: SimulatedDeployment {
     {
       model.process(.hostLoss(event))
     }
+    if let speeds = sampler.watch([view], at: model.now) { model.process(.nodeSpeeds(speeds)) }
     locks.masterChanged(view)
     locks.step()
   }

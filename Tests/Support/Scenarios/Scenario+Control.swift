@@ -6,7 +6,11 @@ extension Scenario {
   package struct Control: Sendable, CustomStringConvertible {
     /// One control for each recommended feature of each topology.
     package static let all = [Mode.sentinel, .cluster].flatMap { mode in
-      Feature.recommended(for: mode.kind).map { Control(mode: mode, feature: $0) }
+      // A cluster's writes never wait long for a replica that has stopped, so the host lab has the
+      // control with one that is merely slow.
+      Feature.recommended(for: mode.kind).filter { $0 != .slowNodes || mode == .sentinel }.map {
+        Control(mode: mode, feature: $0)
+      }
     }
 
     let mode: Mode
@@ -25,6 +29,7 @@ extension Scenario {
         switch feature {
         case .fastFailover, .repointing: .crash
         case .hostLoss, .exactlyOnce: .hostLoss
+        case .slowNodes: .replicaLag
         case .durability: .crashDuringLag
         }
       // Replicated writes wait for Sentinel's announcement, which hides what repointing saves.
@@ -36,7 +41,7 @@ extension Scenario {
     /// the limit anyway.
     package var brokenRule: Finding.Rule? {
       switch feature {
-      case .fastFailover, .hostLoss: .longPause
+      case .fastFailover, .hostLoss, .slowNodes: .longPause
       case .durability: .lostWrite
       case .exactlyOnce: .forbiddenError
       case .repointing: nil

@@ -13,6 +13,8 @@ extension Scenario {
     /// A failover that Holdfast did not request, as in a pod's `preStop` hook.
     case failoverThenStop
     case replicaRestart, replicaJoin, replicaStall, allReplicasStall, fullDisk
+    /// One replica answers, but receives no writes.
+    case replicaLag
     /// The master dies with writes that no replica has received.
     case crashDuringLag
 
@@ -36,6 +38,8 @@ extension Scenario {
       case stopPersisting
       /// Later writes do not reach the replicas.
       case stopReplicating
+      /// A replica's link stops or resumes carrying data.
+      case lag, catchUp
       case fillDisk, freeDisk
       /// Requests a failover from the servers, and waits until one of them names the new master.
       case failOver
@@ -52,7 +56,7 @@ extension Scenario {
     package var target: Target {
       switch self {
       case .hostLoss, .reboot, .rollingReboot: .host
-      case .replicaRestart, .replicaStall: .replica
+      case .replicaRestart, .replicaStall, .replicaLag: .replica
       case .allReplicasStall: .allReplicas
       default: .master
       }
@@ -74,6 +78,7 @@ extension Scenario {
       case .replicaJoin: [.addReplica, .outage]
       case .replicaStall: [.freeze, .outage, .thaw]
       case .allReplicasStall: [.freeze, .wait(milliseconds: Self.stallMilliseconds), .thaw]
+      case .replicaLag: [.lag, .outage, .catchUp]
       case .fullDisk: [.fillDisk, .outage, .freeDisk]
       case .crashDuringLag: [.stopReplicating, .wait(milliseconds: 800), .kill]
       }
@@ -108,7 +113,7 @@ extension Scenario {
       case .rollingReboot:
         return Array(repeating: (0..<shardCount).map { fault(.killMaster, on: $0) }, count: 3)
       case .stopWithSlowSave: return [[fault(.silenceMaster)]]
-      case .replicaRestart, .replicaJoin, .replicaStall, .allReplicasStall:
+      case .replicaRestart, .replicaJoin, .replicaStall, .allReplicasStall, .replicaLag:
         return [[fault(.lagReplica)]]
       case .crashDuringLag: return [[fault(.lagReplica), fault(.killMaster)]]
       default: return [[fault(.killMaster)]]

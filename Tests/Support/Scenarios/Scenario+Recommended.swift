@@ -27,6 +27,7 @@ extension Scenario.Settings {
     case (Feature.fastFailover.key, "true", _): usesFastFailover = true
     case (Feature.repointing.key, "true", _): repointsReplicas = true
     case (Feature.hostLoss.key, _, let limit?): hostLossMilliseconds = limit
+    case (Feature.slowNodes.key, "true", _): avoidsSlowNodes = true
     case (Feature.exactlyOnce.key, "true", _): isExactlyOnce = true
     case ("failover.slowReads", "fail", _): retriesSlowReads = false
     case ("failover.sessionLeaseMilliseconds", _, let length?): sessionLeaseMilliseconds = length

@@ -47,6 +47,7 @@ extension Scenario {
     package internal(set) var hostLossMilliseconds: Int64 = 0
     package internal(set) var sessionLeaseMilliseconds: Int64 = 0
     package internal(set) var repointsReplicas = false
+    package internal(set) var avoidsSlowNodes = false
 
     static func drawn(_ mode: Mode, _ random: inout SeededGenerator) -> Self {
       let replicas: Int = random.pick(mode == .cluster ? [0, 1, 1, 1, 2, 2, 2] : [1, 2, 2])
@@ -63,6 +64,7 @@ extension Scenario {
 
     mutating func useInSyncSet(seed: UInt64) {
       durability = .inSync(minReplicas: replicas == 0 || seed.isMultiple(of: 4) ? 0 : 1)
+      avoidsSlowNodes = replicas > 1 && !seed.isMultiple(of: 3)
     }
 
     /// Turns on host loss detection, which requires fast failover.
@@ -78,7 +80,7 @@ extension Scenario {
       return "\(replicas) replicas, min-replicas-to-write \(minReplicasToWrite), \(durability), "
         + "rewrites \(rewrites), wait \(waitMilliseconds) ms"
         + (usesFastFailover ? ", fast failover" : "") + (repointsReplicas ? ", repointing" : "")
-        + hostLoss
+        + hostLoss + (avoidsSlowNodes ? ", slow nodes avoided" : "")
     }
   }
 }

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """A Redis node or a sentinel, configured by an example file in config/."""
+import contextlib
+import signal
+import threading
+from collections.abc import Iterator
 from typing import Any
 
 import deployment
@@ -46,6 +50,25 @@ class Server(deployment.Server):
     def kill(self) -> None:
         self.process.kill()
         self.process.wait(STOP_SECONDS)
+
+    @contextlib.contextmanager
+    def throttled(self) -> Iterator[None]:
+        """Stops the process for 160 of every 200 ms, as a CPU quota does."""
+        ended = threading.Event()
+
+        def cycle() -> None:
+            while not ended.wait(0.04):
+                self.process.send_signal(signal.SIGSTOP)
+                ended.wait(0.16)
+                self.process.send_signal(signal.SIGCONT)
+
+        thread = threading.Thread(target=cycle, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            thread.join()
 
     def follows(self, master: "Server") -> bool:
         return self.ask("ROLE")[:4] == [b"slave", master.host.encode(), master.port, b"connected"]

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks of a replica that is sick, but not dead."""
+import time
+
+from apps import CALM_SECONDS, App, clients_of, start_apps, stop_and_check, wait_for_writes
+from host_checks import expect
+from hostlab import oracle
+from hostlab.lab import MASTER_HOST, HostLab
+from hostlab.oracle import Symptoms
+from hostlab.server import Server
+
+from process_lab import poll
+
+AWAITED = "writes wait for the sick replica"
+WRITE_COUNT = 20
+# Longer than any case, so that the sentinels never record the lag.
+INFO_MILLISECONDS = 600_000
+
+
+def _wait_until_named(app: App, node: Server) -> None:
+    address = f"{node.host}:{node.port}"
+    sample = f'holdfast_node_slow{{node="{address}"}} 1'.encode()
+    poll("the slow node's metric", lambda: sample in app.call("HOLDFAST.METRICS"), 0.5, 90)
+    for command in "HOLDFAST.STATUS", "HOLDFAST.DOCTOR":
+        reply = str(app.call(command))
+        expect(f"{address} is much slower" in reply and "at-risk" in reply, f"{command} does not name {address}")
+
+
+def _is_acknowledged_without(replica: Server, lab: HostLab, app: App) -> bool:
+    """Whether a write's reply comes before the master has heard that the replica has the write."""
+    before = lab.first_master.ask("ROLE")[1]
+    expect(app.write_once().is_acknowledged, "a write failed")
+    listed = {host.decode(): int(offset) for host, _, offset in lab.first_master.ask("ROLE")[2]}
+    return bool(listed[replica.host] <= before)
+
+
+def throttled(lab: HostLab, settings: list[str]) -> Symptoms:
+    """Two daemons name the replica and stop waiting for it. The master then dies, and no write is lost."""
+    apps, replica = start_apps(lab, settings, settings), lab.shards[0][1]
+    began = time.monotonic()
+    with replica.throttled():
+        for app in apps:
+            _wait_until_named(app, replica)
+        # Without the setting, a write can still overtake the replica right after the servers have seen it lag.
+        if sum(_is_acknowledged_without(replica, lab, apps[0]) for _ in range(WRITE_COUNT)) < WRITE_COUNT / 4:
+            return {AWAITED: replica.name}
+        lab.first_master.kill()
+        wait_for_writes(apps, CALM_SECONDS)
+    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=began)
+
+
+def cut_from_master(lab: HostLab, settings: list[str]) -> Symptoms:
+    """Only the path between the master and one replica fails."""
+    apps, replica = start_apps(lab, settings), lab.shards[0][1]
+    lab.set_sentinel_polling(info_milliseconds=INFO_MILLISECONDS)
+    began = time.monotonic()
+    lab.network.cut([replica.host], [MASTER_HOST])
+    if not apps[0].write_once().is_acknowledged:
+        return {AWAITED: replica.name}
+    _wait_until_named(apps[0], replica)
+    lab.network.heal()
+    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=0, since=began)
