@@ -98,7 +98,7 @@ package struct ServerProbe: Sendable {
     }
   }
 
-  private func connect(
+  func connect(
     to address: NodeAddress, limits: ScanLimits
   ) async throws(ConnectionError) -> RESPConnection {
     let connection = try await RESPConnection.connect(

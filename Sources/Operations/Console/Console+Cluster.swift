@@ -62,18 +62,17 @@ extension Console {
       return .error(
         "ERR syntax on a cluster: HOLDFAST.DRILL PLANNED master-host:port [TO host:port] [LAGGING]")
     }
-    switch await daemon.monitor.commandSwitchover(
-      from: master, to: successor, allowsLag: !options.isEmpty)
-    {
-    case .success(let replica):
+    do {
+      let replica = try await daemon.monitor.commandSwitchover(
+        from: master, to: successor, allowsLag: !options.isEmpty)
       daemon.events.post(
         JournalEvent(
           .drillStarted,
           "asked replica \(replica) for a switchover from \(master), requested by \(asker)",
           fields: [("HOLDFAST_NODE", "\(replica)"), ("HOLDFAST_ASKED_BY", asker)]))
       return .simple("OK")
-    case .failure(let refusal):
-      return .error("ERR cannot switch over: \(refusal.reason)")
+    } catch {
+      return .error("ERR cannot switch over: \(error)")
     }
   }
 }

@@ -105,25 +105,28 @@ extension Console {
     ])
   }
 
-  /// `HOLDFAST.DRILL PLANNED` starts a switchover, and `HOLDFAST.DRILL DELAY` says when to.
+  /// `HOLDFAST.DRILL PLANNED` starts a switchover. `DELAY` says when to, and `PAUSES` whether it
+  /// would pause the master.
   func drill(_ words: [String], askedBy asker: String) async -> RESPValue {
     if daemon.live.current.cluster.isEnabled { return await switchShard(words, askedBy: asker) }
-    if words.map({ $0.uppercased() }) == ["DELAY"] {
-      return .integer(await daemon.monitor.switchoverDelayMilliseconds())
-    }
-    guard words.map({ $0.uppercased() }) == ["PLANNED"] else {
-      return .error("ERR syntax: HOLDFAST.DRILL PLANNED")
-    }
-    switch await daemon.monitor.commandFailover() {
-    case .success(let sentinel):
+    do {
+      let allowsLag: Bool?
+      switch words.map({ $0.uppercased() }) {
+      case ["DELAY"]: return .integer(await daemon.monitor.switchoverDelayMilliseconds())
+      case ["PAUSES"]: return .integer(try await daemon.monitor.switchoverPausesMaster() ? 1 : 0)
+      case ["PLANNED"]: allowsLag = nil
+      case ["PLANNED", "SYNCED"]: allowsLag = false
+      case ["PLANNED", "LAGGING"]: allowsLag = true
+      default: return .error("ERR syntax: HOLDFAST.DRILL PLANNED [SYNCED|LAGGING]")
+      }
+      let sentinel = try await daemon.monitor.commandFailover(allowsLag: allowsLag)
       daemon.events.post(
         JournalEvent(
-          .drillStarted,
-          "asked sentinel \(sentinel) for a switchover, requested by \(asker)",
+          .drillStarted, "asked sentinel \(sentinel) for a switchover, requested by \(asker)",
           fields: [("HOLDFAST_SENTINEL", "\(sentinel)"), ("HOLDFAST_ASKED_BY", asker)]))
       return .simple("OK")
-    case .failure(let refusal):
-      return .error("ERR cannot switch over: \(refusal.reason)")
+    } catch {
+      return .error("ERR cannot switch over: \(error)")
     }
   }
 }

@@ -59,7 +59,9 @@ package struct Console: Sendable {
     "HOLDFAST.RELOAD -- Reload the configuration.",
     "HOLDFAST.METRICS -- Return the metrics in the Prometheus text format.",
     "HOLDFAST.DRILL PLANNED [master [LAGGING]] -- Start a real switchover. A cluster needs master. "
-      + "The subcommand DELAY returns the milliseconds until one would pause writes least.",
+      + "The subcommand DELAY returns the milliseconds until one would pause writes least. "
+      + "With Sentinel, PLANNED SYNCED refuses a lagging replica, PLANNED LAGGING accepts one, "
+      + "and PAUSES returns 1 if the master would be paused first.",
     "HOLDFAST.CLUSTER SEEDS|ACCEPT node-id -- Return the seeds' cluster, or switch to it.",
     "HOLDFAST.DURABILITY [mode] -- Get or set the durability of this connection's writes.",
     "HOLDFAST.HELP -- Print this help.",

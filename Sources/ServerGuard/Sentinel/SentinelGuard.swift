@@ -35,20 +35,21 @@ struct SentinelGuard: GuardedTopology {
 
   /// After an election without a candidate, Sentinel itself would wait twice `failover-timeout`.
   func promote(_ replica: NodeAddress, replacing master: NodeAddress) async throws {
-    var failure: any Error = GuardError("no sentinel can promote \(replica) yet")
+    var failure = "no sentinel can promote \(replica) yet"
     var survey = await survey()
-    for sentinel in survey.polls.map(\.address) {
+    for sentinel in survey.polls {
       survey = await update(survey)
       guard !survey.isFailingOver, survey.polls.allSatisfy({ $0.master == master }) else { break }
-      do {
-        return try await sentinels.connect(to: sentinel).require("SENTINEL", "FAILOVER", masterName)
-      } catch {
-        failure = error
-        // After a timeout, that sentinel may still be leading a failover.
-        guard "\(error)".contains("NOGOOD") else { break }
+      let request = FailoverRequest(masterName: masterName, sentinelID: sentinel.id, master: master)
+      let prefix = "SENTINEL FAILOVER failed on \(sentinel.address)"
+      switch await request.send(to: sentinel.address, ServerLinks(sentinels.probe)) {
+      case .accepted: return
+      case .unnecessary: throw GuardError("another failover has begun")
+      case .rejected(let reason) where reason.contains("NOGOOD"): failure = "\(prefix): \(reason)"
+      case .rejected(let reason), .unanswered(let reason): throw GuardError("\(prefix): \(reason)")
       }
     }
-    throw failure
+    throw GuardError(failure)
   }
 
   func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt {
@@ -71,20 +72,32 @@ struct SentinelGuard: GuardedTopology {
     guard own[master] != nil else { return .waiting(own.silence(of: master)) }
     if let reason = survey.whyNoMajority { throw GuardError(reason) }
     if let reason = survey.whyUnsettled { return .waiting(reason) }
-    guard let (leader, delay) = Self.leader(among: survey.polls) else {
-      throw GuardError("no replica can be promoted")
-    }
+    var site = SentinelHandover.Site(
+      masterName: masterName, master: master, sentinels: survey.polls.map(\.address),
+      nodeLinks: ServerLinks(nodes.probe), sentinelLinks: ServerLinks(sentinels.probe))
+    site.mastersHost.formUnion(survey.polls.map(\.address.host).filter(NodeFile.isLocal))
+    let leaders = SwitchoverFacts.leaders(among: survey.polls, mastersHost: site.mastersHost)
+    guard let leader = leaders.first else { throw GuardError("no replica can be promoted") }
+    let delay = Duration.milliseconds(
+      SwitchoverTiming.delayMilliseconds(
+        replicas: leader.replicas ?? [], checkMilliseconds: Self.checkMilliseconds))
     if mayDelay, .now + delay + Self.reserve < deadline {
       try await Task.sleep(for: max(.zero, delay - Self.correction))
       return try await handOver(await update(survey), until: deadline, mayDelay: false)
     }
     let start = ContinuousClock.now + (delay <= Self.correction * 2 ? delay : .zero)
-    let handover = try await SentinelHandover(from: master, ledBy: leader, self)
-    try await Task.sleep(until: start)
-    if let reason = await handover.whyUnsafe() { return .waiting(reason) }
-    let promoted = try await handover.run(until: deadline)
+    let promoted: NodeAddress
+    do {
+      var handover = try await SentinelHandover(site, purpose: .nodeStop)
+      try await Task.sleep(until: start)
+      try await handover.check()
+      try await handover.start()
+      promoted = try await handover.finish(until: deadline)
+    } catch let refusal as FailoverRefusal where !refusal.isFinal {
+      return .waiting("\(refusal)")
+    }
     // Without the permission to end the pause, writes get their replies only when it expires.
-    try await Task.sleep(for: .milliseconds(2 * SentinelHandover.pauseMilliseconds))
+    try await Task.sleep(for: .milliseconds(2 * SentinelHandover.renewedPauseMilliseconds))
     // A sentinel that missed the failover would treat the stop as a crash.
     while await update(survey).polls.compactMap(\.master).contains(where: file.isOwn),
       .now < deadline
@@ -94,23 +107,7 @@ struct SentinelGuard: GuardedTopology {
     return .done("Handed over the master role to \(promoted).")
   }
 
-  /// Prefers a sentinel on another host, because a leader that stops abandons its failover.
-  private static func leader(among polls: [SentinelPoll]) -> (SentinelPoll, delay: Duration)? {
-    let able = polls.filter {
-      $0.isTilted != true && ($0.replicas ?? []).contains(where: \.isPromotable)
-    }
-    let remote = able.filter { !NodeFile.isLocal($0.address.host) }
-    return (remote.isEmpty ? able : remote).map { poll -> (SentinelPoll, delay: Duration) in
-      let delay = SwitchoverTiming.delayMilliseconds(
-        replicas: poll.replicas ?? [], checkMilliseconds: checkMilliseconds)
-      return (poll, .milliseconds(delay))
-    }.min {
-      // A delay of zero means that the sentinel has no good moment.
-      $0.delay != .zero && ($1.delay == .zero || $0.delay < $1.delay)
-    }
-  }
-
-  @Sendable func poll(_ sentinel: NodeAddress) async throws -> SentinelPoll {
+  @Sendable private func poll(_ sentinel: NodeAddress) async throws -> SentinelPoll {
     try await sentinels.probe.poll(sentinel: sentinel, masterName: masterName)
   }
 

@@ -37,7 +37,7 @@ struct Drill: ParsableCommand {
     let (load, last) = try format.withProgress("Switching over under test traffic") { progress in
       var load = DrillLoad(connection: try common.connect(timeoutSeconds: 60, progress: progress))
       try load.step()
-      let ended = try failover.start(progress, isTimed: lag == nil) {
+      let ended = try failover.start(from: master, progress, isTimed: lag == nil) {
         guard lag == nil else { return nil }
         return try PlannedFailover.replicaLag(
           on: try common.connect(timeoutSeconds: 60, progress: progress))
@@ -47,7 +47,7 @@ struct Drill: ParsableCommand {
       progress?.step = "Checking that writes succeed again"
       try load.runUntilWritesFlow()
       // Waits are added to the report when they end, which can be after the failover has.
-      return (load, try failover.last(after: Fields(ended).number("number") - 1))
+      return (load, try failover.updated(ended))
     }
     format.print(
       .fields([("requests", load.figures), ("failover", last)]),

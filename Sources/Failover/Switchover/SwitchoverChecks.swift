@@ -24,6 +24,8 @@ package struct ClockOffset: Sendable, Equatable {
 package enum SwitchoverChecks {
   /// The last words of a transient refusal, which `holdfast` waits out.
   package static let transientSuffix = "try again in a few seconds"
+  /// The last words of a refusal that `--force` overrides.
+  package static let lagSuffix = "promoting a lagging replica loses writes"
 
   private static let skewMillisecondsMax: Int64 = 5000
 

@@ -12,12 +12,11 @@ package struct ShardSwitchover: Sendable {
     let shard = owners.first { $0.view.address == master }
     let replicas: [ClusterStatus.Replica] = shard?.replicas ?? []
     let promotable: [NodeAddress] = replicas.filter { $0.isPromotable }.map { $0.address }
-    let serving = owners.filter { $0.view.isServing }.count
+    // This master may be briefly silent. The caller waits for its answer.
+    let serving = owners.count { $0.view.isServing || $0.view.address == master }
     candidates = promotable
     if shard == nil {
       obstacle = "\(master) is not the master of a shard with slots"
-    } else if let reason = shard?.reason {
-      obstacle = "the shard has no confirmed master (\(reason))"
     } else if 2 * serving <= owners.count {
       // The master would pause writes for an election that cannot be won.
       obstacle = "only \(serving) of \(owners.count) masters are available, which is no majority"

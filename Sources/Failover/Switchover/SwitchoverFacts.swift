@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Why a running master is replaced.
+package enum SwitchoverPurpose: Sendable, CaseIterable {
+  /// An operator has asked for it.
+  case requested
+  /// An operator has asked for it, and accepts a lagging replica.
+  case forced
+  /// The master is about to stop, so a refusal only leaves the failover to the servers.
+  case nodeStop
+  /// A daemon has decided it, so it must be free of risk.
+  case automatic
+}
+
+package enum SwitchoverVerdict: Sendable, Equatable {
+  case start
+  /// A replica that could be selected lacks some of the master's writes, but may catch up.
+  case lagging(String)
+  case refuse(String)
+}
+
+/// How a handover keeps the old master's offset from advancing.
+package enum WriteFreeze: Sendable {
+  /// Only the daemons' fences stop writes.
+  case unavailable
+  /// Short pauses that are renewed, because `CLIENT UNPAUSE` is denied.
+  case renewed
+  /// One pause, which is ended after the demotion.
+  case held
+}
+
+/// What the servers report just before a switchover with Sentinel. Pure.
+package struct SwitchoverFacts: Sendable {
+  package struct Node: Sendable {
+    package var identity: NodeIdentity
+    /// Nil if `TIME` is denied.
+    package var clock: ClockOffset?
+
+    package init(identity: NodeIdentity, clock: ClockOffset?) {
+      (self.identity, self.clock) = (identity, clock)
+    }
+  }
+
+  package let address: NodeAddress
+  /// Read before the replicas.
+  package var master: Node
+  package var leader: SentinelPoll
+  package var otherSentinels: [SentinelPoll] = []
+  /// The replicas that answer.
+  package var replicas: [NodeAddress: Node] = [:]
+  package var mayPause = true
+  /// Whether the master allows both `REPLICAOF` and `CLIENT UNPAUSE`.
+  package var mayDemote = true
+  package var areWritesReplicated = true
+  /// The nodes that writes do not wait for, because they are slow.
+  package var exemptNodes: Set<NodeAddress> = []
+
+  package init(address: NodeAddress, master: Node, leader: SentinelPoll) {
+    (self.address, self.master, self.leader) = (address, master, leader)
+  }
+
+  /// The sentinels that can lead, in an order that daemons and guards share, because two leaders
+  /// may promote two nodes. The master's host comes last: it may be sick or about to stop, and a
+  /// failover dies with its leader.
+  package static func leaders(among polls: [SentinelPoll], mastersHost names: Set<String>)
+    -> [SentinelPoll]
+  {
+    func rank(_ poll: SentinelPoll) -> (Int, String) {
+      (names.contains(poll.address.host) ? 1 : 0, poll.id)
+    }
+    let newest: UInt64? = polls.compactMap(\.record?.configEpoch).max()
+    return polls.filter { poll in
+      poll.record?.configEpoch == newest && poll.isTilted != true
+        && (poll.replicas ?? []).contains(where: \.isPromotable)
+    }.sorted { rank($0) < rank($1) }
+  }
+
+  /// The replicas that the leader might select. It ranks them by old offsets, so all of them count.
+  package var candidates: [ReplicaRecord] {
+    (leader.replicas ?? []).filter { $0.priority > 0 && !$0.flags.contains(.subjectivelyDown) }
+  }
+
+  package func freeze(for purpose: SwitchoverPurpose) -> WriteFreeze {
+    guard mayPause, leader.unannouncedCount == 0 else { return .unavailable }
+    return mayDemote ? .held : purpose == .nodeStop ? .renewed : .unavailable
+  }
+
+  package func verdict(for purpose: SwitchoverPurpose) -> SwitchoverVerdict {
+    if let problem = roleProblem ?? freezeProblem(purpose) { return .refuse(problem) }
+    for replica in candidates {
+      if let problem = problem(of: replica, purpose) { return .refuse(problem) }
+    }
+    let lagging: [String] = candidates.compactMap { replica in
+      guard let node = replicas[replica.address]?.identity else {
+        return "replica \(replica.address) does not answer"
+      }
+      let isLevel =
+        node.isLinkedToMaster && node.replicationID == master.identity.replicationID
+        && node.offset >= master.identity.offset
+      return isLevel ? nil : "replica \(replica.address) is not in sync"
+    }
+    return lagging.isEmpty
+      ? .start : .lagging("\(lagging.joined(separator: ", ")); \(SwitchoverChecks.lagSuffix)")
+  }
+
+  private var roleProblem: String? {
+    for poll in [leader] + otherSentinels {
+      if poll.record?.flags.contains(.failoverInProgress) == true {
+        return "\(poll.address) reports that a failover is already in progress; "
+          + SwitchoverChecks.transientSuffix
+      }
+      if let problem = SwitchoverChecks.roleProblem(at: poll.address, replicas: poll.replicas ?? [])
+      {
+        return problem
+      }
+    }
+    guard master.identity.isMaster else { return "\(address) does not answer as the master" }
+    // A sentinel may know the master under another name.
+    guard leader.master == address || leader.record?.runID == master.identity.runID else {
+      return "sentinel \(leader.address) reports another master"
+    }
+    return candidates.isEmpty ? "no replica can be promoted" : nil
+  }
+
+  private func freezeProblem(_ purpose: SwitchoverPurpose) -> String? {
+    guard freeze(for: purpose) == .unavailable else { return nil }
+    let isHidden = leader.unannouncedCount > 0
+    let cause =
+      isHidden
+      ? "a replica with replica-announced no cannot be checked"
+      : "Holdfast's user needs +client|pause, +client|unpause and +replicaof to pause the master"
+    switch purpose {
+    case .forced: return nil
+    case .automatic: return cause
+    case .nodeStop: return isHidden ? cause : nil
+    case .requested:
+      // It could fall behind again between the check and the daemons' fences.
+      let slow = candidates.first { exemptNodes.contains($0.address) }
+      return slow.map { "replica \($0.address) is slow, and \(cause)" }
+    }
+  }
+
+  private func problem(of replica: ReplicaRecord, _ purpose: SwitchoverPurpose) -> String? {
+    guard let node = replicas[replica.address] else { return nil }
+    if purpose != .nodeStop, let clock = node.clock, let reference = master.clock,
+      let problem = SwitchoverChecks.clockProblem(of: replica.address, clock, master: reference)
+    {
+      return problem
+    }
+    guard areWritesReplicated, !node.identity.isMaster else { return nil }
+    return SwitchoverChecks.linkProblem(
+      of: replica, linkStatus: node.identity.isLinkedToMaster ? "up" : "down")
+      ?? SwitchoverChecks.chainProblem(
+        of: node.identity, at: replica.address, among: leader.replicas ?? [],
+        master: (address, master.identity))
+  }
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+// The steps after the request. If any of them fails, Sentinel performs it later.
+extension SentinelHandover {
+  /// Lets daemons read the old master's last replies, and the other sentinels learn the news.
+  private static let drainTime = Duration.seconds(1)
+
+  /// Points the other nodes at the promoted one, and returns it once the leader has seen it.
+  @discardableResult
+  package mutating func finish(until deadline: ContinuousClock.Instant) async throws -> NodeAddress
+  {
+    // A failover that takes longer is stuck, and must not keep a healthy master paused.
+    let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
+    var (link, isFollowed) = (leader, false)
+    repeat {
+      if freeze == .renewed, !isFollowed, .now < renewalsEnd { try? await pause() }
+      if let poll = try? await link.poll(site.masterName), let named = poll.master {
+        let isSeen = named != facts.leader.master
+        let selected = poll.replicas?.first { $0.flags.contains(.promoted) }?.address
+        // This cannot wait for the leader: daemons soon give up on the old master's replies.
+        if !isFollowed, let node = isSeen ? named : selected { isFollowed = await follow(node) }
+        if isSeen {
+          if isFollowed, purpose != .nodeStop { try await completeDemotion() }
+          return named
+        }
+        guard poll.record?.flags.contains(.failoverInProgress) == true else {
+          throw FailoverRefusal("sentinel \(link.address) has aborted the failover", isFinal: true)
+        }
+      } else {
+        try await Task.sleep(for: Self.pollInterval * 10)
+        link = (try? await site.sentinelLinks.open(link.address)) ?? link
+      }
+      try await Task.sleep(for: Self.pollInterval)
+    } while .now < deadline
+    throw FailoverRefusal(
+      "sentinel \(link.address) has not promoted a replica in time", isFinal: true)
+  }
+
+  /// Returns false if the selected replica is not a master yet.
+  private func follow(_ selected: NodeAddress) async -> Bool {
+    guard let promoted = try? await site.nodeLinks.reach(selected).node.identity, promoted.isMaster
+    else { return false }
+    let command: [String] = ["REPLICAOF", selected.host, "\(selected.port)"]
+    let others: [NodeAddress] = (facts.leader.replicas ?? []).filter {
+      $0.address != selected && !$0.flags.contains(.subjectivelyDown)
+    }.map(\.address)
+    // Paused writes then get READONLY, which daemons retry.
+    async let demotion = try? master.ask(
+      [command] + (freeze == .held ? [["CLIENT", "UNPAUSE"]] : []))
+    _ = await answers(of: others) { [site] address -> [RESPValue]? in
+      let replica = try await site.nodeLinks.open(address).inspect()
+      let node = replica.node.identity
+      // It may already receive the new master's writes through the demoted one.
+      let isChained = node.replicationID == promoted.replicationID
+      guard !node.isMaster, isChained || Repointing.whyFullResync(of: node, from: promoted) == nil
+      else { return nil }
+      return try await replica.link.ask([command])
+    }
+    _ = await demotion
+    return true
+  }
+
+  /// Sentinel leaves a node alone that already follows the new master. It would have saved the role
+  /// and disconnected the clients, which is how those that bypass Holdfast notice a failover.
+  private func completeDemotion() async throws {
+    try await Task.sleep(for: Self.drainTime)
+    _ = try? await master.ask([
+      ["CONFIG", "REWRITE"], ["CLIENT", "KILL", "TYPE", "normal"],
+      ["CLIENT", "KILL", "TYPE", "pubsub"],
+    ])
+  }
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// Replaces a running master through Sentinel, for operators, guards and daemons alike.
+///
+/// The master's writes are paused first, and the failover starts once every candidate has its
+/// offset. Any replica that Sentinel selects then has every write, and no node needs a full resync.
+///
+/// A node has one pause for all clients, and another host's handover may rely on it. So a pause is
+/// only ended after the demotion. If the handover fails or its process dies, the pause expires.
+package struct SentinelHandover: Sendable {
+  /// The servers, and how to reach them.
+  package struct Site: Sendable {
+    let masterName: String
+    let master: NodeAddress
+    let sentinels: [NodeAddress]
+    let nodeLinks: ServerLinks
+    let sentinelLinks: ServerLinks
+    /// The names of the master's host.
+    package var mastersHost: Set<String>
+
+    package init(
+      masterName: String, master: NodeAddress, sentinels: [NodeAddress], nodeLinks: ServerLinks,
+      sentinelLinks: ServerLinks
+    ) {
+      (self.masterName, self.master, self.sentinels) = (masterName, master, sentinels)
+      (self.nodeLinks, self.sentinelLinks, mastersHost) = (nodeLinks, sentinelLinks, [master.host])
+    }
+  }
+
+  /// See `WriteFreeze.renewed`.
+  package static let renewedPauseMilliseconds: Int64 = 300
+  /// A pause also blocks the sentinels' pings, so it must stay below their timeout.
+  static let heldPauseMilliseconds: Int64 = 3000
+  private static let catchUpMilliseconds: Int64 = 2000
+  static let pollInterval = Duration.milliseconds(10)
+  /// Redis checks the ACL when it queues a command, or before it rejects an argument.
+  private static let trials: [[String]] = [
+    ["CLIENT", "PAUSE", "invalid"], ["REPLICAOF", "localhost", "invalid"], ["MULTI"],
+    ["CLIENT", "UNPAUSE"], ["DISCARD"],
+  ]
+
+  let site: Site
+  let purpose: SwitchoverPurpose
+  let master: ServerLink
+  let leader: ServerLink
+  private let replicas: [NodeAddress: ServerLink]
+  var facts: SwitchoverFacts
+  /// When the last pause was sent. It began no earlier.
+  private var pausedAt: Int64?
+
+  var freeze: WriteFreeze { facts.freeze(for: purpose) }
+  private var now: Int64 { TopologyMonitor.nowMilliseconds }
+  private var pauseMilliseconds: Int64 {
+    freeze == .held ? Self.heldPauseMilliseconds : Self.renewedPauseMilliseconds
+  }
+
+  /// Connects to the servers and chooses the leader. Changes nothing.
+  package init(_ site: Site, purpose: SwitchoverPurpose) async throws(FailoverRefusal) {
+    (self.site, self.purpose) = (site, purpose)
+    let own = try await site.nodeLinks.reach(site.master, after: Self.trials)
+    let sentinels = await answers(of: site.sentinels) { try await Sentinel($0, site) }
+    let polls: [SentinelPoll] = site.sentinels.compactMap { sentinels[$0]?.poll }
+    let able: [Sentinel] = SwitchoverFacts.leaders(among: polls, mastersHost: site.mastersHost)
+      .compactMap { sentinels[$0.address] }
+    guard let chosen = able.first(where: { $0.denial == nil }) else {
+      let lack = polls.isEmpty ? "no sentinel is reachable" : "no sentinel can promote a replica"
+      throw FailoverRefusal(able.first?.denial ?? lack, isFinal: true)
+    }
+    var facts = SwitchoverFacts(address: site.master, master: own.node, leader: chosen.poll)
+    facts.otherSentinels = polls.filter { $0.id != chosen.poll.id }
+    facts.mayPause = Self.denial(own.replies[0]) == nil
+    facts.mayDemote = own.replies.dropFirst().allSatisfy { Self.denial($0) == nil }
+    (master, leader, self.facts) = (own.link, chosen.link, facts)
+    replicas = await answers(of: facts.candidates.map(\.address)) {
+      try await site.nodeLinks.reach($0).link
+    }
+  }
+
+  /// Waits until the replicas keep up, so that the master is not paused in vain. Changes nothing.
+  package mutating func check() async throws(FailoverRefusal) {
+    try await waitForReplicas(pausing: false)
+  }
+
+  /// Pauses the master and requests the failover. Returns when the request was sent.
+  ///
+  /// - Parameter deadline: No failover is requested after this time.
+  @discardableResult
+  package mutating func start(by deadline: Int64 = .max) async throws(FailoverRefusal) -> Int64 {
+    if freeze != .unavailable { try await waitForReplicas(pausing: true) }
+    var request = FailoverRequest(
+      masterName: site.masterName, sentinelID: facts.leader.id,
+      master: facts.leader.master ?? site.master)
+    // The rest of the pause covers the request's timeout, and the daemons' fences.
+    request.deadlineMilliseconds = min(
+      deadline, pausedAt.map { $0 + pauseMilliseconds * 3 / 5 } ?? .max)
+    switch await request.send(on: leader) {
+    case .accepted(let sentAt): return sentAt
+    case .unnecessary, nil:
+      throw FailoverRefusal("\(leader.address) reports that a failover is already in progress")
+    case .rejected(let reason):
+      let isLate = now > request.deadlineMilliseconds
+      throw FailoverRefusal("\(leader.address): \(reason)", isFinal: !isLate)
+    case .unanswered(let reason):
+      throw FailoverRefusal(
+        "\(leader.address) did not reply to SENTINEL FAILOVER: \(reason)", isFinal: true)
+    }
+  }
+
+  private mutating func waitForReplicas(pausing: Bool) async throws(FailoverRefusal) {
+    if pausing { try await pause() }
+    let deadline = now + Self.catchUpMilliseconds
+    while true {
+      try await readLeaderAndReplicas()
+      let isLast = now >= deadline || Task.isCancelled
+      let isExpiring = pausedAt.map { now - $0 > pauseMilliseconds / 2 } ?? false
+      switch facts.verdict(for: purpose) {
+      case .refuse(let reason): throw FailoverRefusal(reason)
+      case .lagging where purpose == .forced && (!pausing || isExpiring): return pausedAt = nil
+      case .lagging(let reason): if isLast { throw FailoverRefusal(reason) }
+      case .start where !isExpiring: return
+      case .start:
+        guard isLast else { break }
+        throw FailoverRefusal("the servers answer too slowly; \(SwitchoverChecks.transientSuffix)")
+      }
+      if isExpiring { try await pause() } else { try? await Task.sleep(for: Self.pollInterval) }
+    }
+  }
+
+  /// Also reads the offset again, because an earlier pause may have expired.
+  mutating func pause() async throws(FailoverRefusal) {
+    let sentAt = now
+    let own: ServerLink.Inspection
+    do throws(ConnectionError) {
+      own = try await master.inspect(after: [["CLIENT", "PAUSE", "\(pauseMilliseconds)", "WRITE"]])
+    } catch {
+      throw FailoverRefusal("\(master.address) does not answer (\(error.failure.reason))")
+    }
+    if case .error(let text) = own.replies[0] {
+      throw FailoverRefusal("CLIENT PAUSE failed on \(master.address): \(text)")
+    }
+    (facts.master, pausedAt) = (own.node, sentAt)
+    // Another handover has demoted it, and a paused replica would hold up that one's writes.
+    if !own.node.identity.isMaster { _ = try? await master.ask([["CLIENT", "UNPAUSE"]]) }
+  }
+
+  /// The replicas come last, because a crash of the master shows in their links.
+  private mutating func readLeaderAndReplicas() async throws(FailoverRefusal) {
+    do throws(ConnectionError) {
+      facts.leader = try await leader.poll(site.masterName)
+    } catch {
+      throw FailoverRefusal("\(leader.address) does not answer (\(error.failure.reason))")
+    }
+    facts.replicas = await answers(of: Array(replicas.keys)) { [replicas] in
+      try await replicas[$0]?.inspect().node
+    }
+  }
+
+  private static func denial(_ reply: RESPValue) -> String? {
+    guard case .error(let text) = reply else { return nil }
+    return text.hasPrefix("NOPERM") || text.hasPrefix("ERR unknown") ? text : nil
+  }
+
+  private struct Sentinel {
+    let link: ServerLink
+    let poll: SentinelPoll
+    /// Why it would reject any request for a failover.
+    let denial: String?
+
+    init(_ address: NodeAddress, _ site: Site) async throws {
+      link = try await site.sentinelLinks.open(address)
+      // A master's name cannot contain spaces.
+      let trial = try await link.ask(
+        [["SENTINEL", "FAILOVER", "no such master"]],
+        timeoutMilliseconds: ServerLinks.replyMilliseconds)
+      denial = SentinelHandover.denial(trial[0]).map { "\(address): \($0)" }
+      poll = try await link.poll(site.masterName)
+    }
+  }
+}
+
+extension ServerLink {
+  func poll(_ masterName: String) async throws(ConnectionError) -> SentinelPoll {
+    let commands = SentinelPoll.commands(masterName: masterName, withLists: true)
+    let replies = try await ask(
+      SentinelPoll.handshake + commands,
+      timeoutMilliseconds: TopologyMonitor.askMilliseconds)
+    return try SentinelPoll(address: address, replies: replies)
+  }
+}
