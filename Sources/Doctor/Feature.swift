@@ -74,6 +74,8 @@ package enum Feature: Sendable, CaseIterable {
   package func permissions(in kind: DeploymentKind) -> [Permission] {
     let maintenance = Permission(
       "EXISTS", [MasterTracker.maintenanceKey], pattern: "~\(MasterTracker.maintenanceKey)")
+    let turn = Permission(
+      "EVAL", ["return 1", "1", SwitchoverTurn.key], pattern: "~\(SwitchoverTurn.key)*")
     switch (self, kind) {
     case (.durability, _): return Self.barrier(in: kind)
     case (.exactlyOnce, _): return Self.stamping(in: kind)
@@ -86,9 +88,11 @@ package enum Feature: Sendable, CaseIterable {
     case (.fastFailover, .cluster):
       return [Permission("EVAL", ["return 1", "0"]), .clusterFailover, maintenance]
     case (.repointing, .sentinel): return [Permission("REPLICAOF", ["localhost", "invalid"])]
-    case (.slowNodes, .cluster): return [.clusterFailover, maintenance]
+    case (.slowNodes, .cluster): return [.clusterFailover, maintenance, turn]
     case (.slowNodes, .sentinel):
-      return [Self.fastFailover, .repointing].flatMap { $0.permissions(in: kind) }
+      return [Self.fastFailover, .repointing].flatMap { $0.permissions(in: kind) } + [
+        .clientPause, .clientUnpause, turn,
+      ]
     case (.hostLoss, _):
       return [
         Permission("PING"), Permission("ROLE"), Permission("CLIENT LIST", ["TYPE", "master"]),
@@ -129,9 +133,8 @@ package enum Feature: Sendable, CaseIterable {
 extension [Feature] {
   /// The commands that these features send, each once.
   package func permissions(in kind: DeploymentKind) -> [Permission] {
-    let pauses =
-      kind != .single && (contains(.fastFailover) || kind == .sentinel && contains(.slowNodes))
-    return flatMap { $0.permissions(in: kind) }.withoutDuplicates + (pauses ? [.clientPause] : [])
+    let pauses = kind != .single && contains(.fastFailover)
+    return (flatMap { $0.permissions(in: kind) } + (pauses ? [.clientPause] : [])).withoutDuplicates
   }
 }
 

@@ -33,6 +33,10 @@ package struct Permission: Sendable, Hashable {
   /// shorten the failover. Fast failover also works without this permission.
   package static let clientPause = Permission("CLIENT PAUSE", ["invalid"])
 
+  /// A switchover with Sentinel pauses the master only if it can end that pause. This has no
+  /// harmless form, so only `ACL DRYRUN` can check it.
+  package static let clientUnpause = Permission("CLIENT UNPAUSE")
+
   /// The `ACL SETUSER` rules for commands such as `CLUSTER INFO`.
   package static func rules(allowing commands: [String]) -> [String] {
     commands.map { "+" + $0.lowercased().replacing(" ", with: "|") }

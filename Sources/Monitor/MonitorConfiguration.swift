@@ -100,6 +100,11 @@ package struct MonitorConfiguration: Sendable {
   package var areWritesReplicated: @Sendable () -> Bool = { false }
   /// Whether to repoint the other replicas in a failover that this monitor requested.
   package var repointsReplicas = false
+  /// Whether a cluster's masters are spread over its hosts without an operator.
+  package var spreadsMasters = false
+  /// Called on the monitor's loop when an automatic switchover starts or cannot. Must not block.
+  package var onMasterMove: @Sendable (MasterPlacement.Move, _ failure: String?) -> Void = { _, _ in
+  }
   /// The masters that the previous process last saw.
   package var savedMasters: [SeenMaster] = []
   /// Called on the monitor's loop after each attempt to repoint a replica. Must not block.

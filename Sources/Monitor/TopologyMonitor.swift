@@ -78,6 +78,8 @@ package final class TopologyMonitor: Sendable {
       var clock = TickClock(loop: eventLoop, inbox: inbox)
       clock.arm(milliseconds: 0)
       var loop = initial
+      let placements = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+      tasks.addTask { await self.placeMasters(at: placements.stream) }
       var notifiedAt = Int64.min / 2
       for await _ in inbox.signals {
         if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stalled(&tasks) }
@@ -95,6 +97,7 @@ package final class TopologyMonitor: Sendable {
           notifiedAt = now
           sampler.watch(loop.views, &tasks)
           turnContinuation.yield()
+          placements.continuation.yield()
         }
       }
       turnContinuation.finish()

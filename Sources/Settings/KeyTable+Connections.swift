@@ -304,6 +304,14 @@ extension KeyTable {
         + "guides/fast-failover.md in the manual."
     ),
     Field(
+      "spreadMasters", \.spreadsMasters, .flag,
+      "On a cluster, switch shards over until the masters are spread evenly over the hosts, as "
+        + "after a reboot.",
+      details:
+        "An ACL user needs `+cluster|failover`. It has no effect without a cluster. See "
+        + "guides/switchover.md in the manual."
+    ),
+    Field(
       "hopeless", \.whenHopeless, .choice,
       "When no failover is possible: fail immediately with `NOMASTER` and the reason, or wait as "
         + "usual.",

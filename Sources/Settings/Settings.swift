@@ -37,6 +37,8 @@ package struct Settings: Sendable {
   package var avoidsSlowNodes = false
   /// `failover.repointReplicas`: whether to repoint the replicas before Sentinel does.
   package var repointsReplicas = false
+  /// `failover.spreadMasters`: whether to spread a cluster's masters over its hosts.
+  package var spreadsMasters = false
   /// `failover.whenImpossible`: what happens to requests while no failover is possible.
   package var whenHopeless = WhenHopeless.fail
   /// When a write is acknowledged.

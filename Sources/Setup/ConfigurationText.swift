@@ -20,11 +20,13 @@ struct ConfigurationText {
   let request: SetupRequest
   let target: Target
   var features: [Feature] = []
+  /// Settings that belong to no feature.
+  var extras: [(key: String, value: String)] = []
   var command = "init"
 
   var yaml: String {
     let kept = request.previous.kept(for: target, request)
-    let added = features.flatMap(\.settings).map { setting in
+    let added = (features.flatMap(\.settings) + extras).map { setting in
       (key: setting.key, value: kept.first { $0.key == setting.key }?.value ?? setting.value)
     }
     let others = kept.filter { entry in !added.contains { $0.key == entry.key } }

@@ -27,6 +27,10 @@ package enum Event: String, Sendable, CaseIterable {
   case masterUp = "fca0a6b161b94806a837aebf20862e88"
   /// An operator requested a switchover.
   case drillStarted = "70ea9fad203a490cb4aa8a495985e5cc"
+  /// This daemon started a switchover from a slow master, or to spread a cluster's masters.
+  case switchoverStarted = "94081adbf35e49359e97e1d09b5c2234"
+  /// Such a switchover is due, but could not start.
+  case switchoverNotStarted = "7cefcf9ba522437b8f15405dcabe4339"
   /// A sentinel began a failover.
   case failoverStarted = "bf361d17b9334ba3b9e49989a15ff87f"
   /// The master is dead or its host is lost, so a fast failover was requested.
@@ -151,12 +155,13 @@ extension Event {
       .nameUnresolved, .metricsUnavailable, .poolExhausted, .clientRefused, .passwordRefused,
       .accessRefused, .everybodyLoggedOut, .bindingMismatch, .stoodStill, .eventsDropped:
       .warning
-    case .configurationWarning, .replicaNotRepointed, .nodeSpeedChanged: .warning
+    case .configurationWarning, .replicaNotRepointed, .switchoverNotStarted, .nodeSpeedChanged:
+      .warning
     case .masterSwitched, .masterReachable, .masterUp, .drillStarted, .failoverStarted,
       .failoverHastened, .writesFenced, .writesUnfenced, .cutOverComplete, .outageOver,
       .quorumRestored, .nameResolved, .secretsRead, .metricsAvailable, .poolRecovered,
       .masterAccepts, .databaseBack, .subscribersMoved, .denialsSaved, .socketBack,
-      .configurationReloaded, .started, .draining, .replicaRepointed:
+      .configurationReloaded, .started, .draining, .replicaRepointed, .switchoverStarted:
       .notice
     case .generationConfirmed, .sentinelBack, .sentinelSetChanged, .replicaChanged, .stopped: .info
     }

@@ -74,6 +74,8 @@ struct Daemon {
     watched.commandCount = { gateway.recentCommandCount }
     watched.areWritesReplicated = { [live] in live.current.durability.mode == .replicated }
     watched.onRepointed = { events.post(JournalEvent($0)) }
+    watched.spreadsMasters = settings.spreadsMasters
+    watched.onMasterMove = { events.post(JournalEvent($0, failure: $1)) }
     watched.connectionName = HostEnvironment.connectionName
     if settings.cluster.isEnabled {
       var cluster = ClusterWatch(

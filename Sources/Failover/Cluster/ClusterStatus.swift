@@ -10,6 +10,9 @@ package struct ClusterStatus: Sendable, Equatable {
     package var isPromotable: Bool
     /// How far it is behind its master's replication stream; nil if unknown.
     package var lagBytes: Int64?
+    /// From its last answer.
+    var runID: String?
+    var uptimeMilliseconds: Int64 = 0
   }
 
   package struct Shard: Sendable, Equatable {
@@ -191,7 +194,9 @@ extension ClusterTracker {
         address: address, failure: probes.failure(of: member),
         isLinked: probes.identity(of: member)?.isLinkedToMaster == true,
         isPromotable: member.isPromotable(probes),
-        lagBytes: lastReport(of: shard.masterID)?.lagBytes(of: lastReport(of: id), at: address))
+        lagBytes: lastReport(of: shard.masterID)?.lagBytes(of: lastReport(of: id), at: address),
+        runID: lastReport(of: id)?.runID,
+        uptimeMilliseconds: lastReport(of: id)?.uptimeMilliseconds ?? 0)
     }
     let reported = reportedView(ofShard: index)
     let since =

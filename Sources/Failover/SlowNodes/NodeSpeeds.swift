@@ -22,7 +22,7 @@ package struct NodeSpeeds: Sendable, Equatable {
   var avoided: Set<NodeAddress> { slow.union(stalled) }
 
   /// The replicas that some host's writes may not have waited for.
-  var possiblyAvoided: Set<NodeAddress> { avoided.union(suspected) }
+  package var possiblyAvoided: Set<NodeAddress> { avoided.union(suspected) }
 }
 
 extension MasterView {

@@ -13,7 +13,7 @@ package enum PermissionTrials {
   ) async throws(Failure) -> [DeniedPermission] {
     let verdicts = try await dryRun(permissions, user: user, ask: ask)
     var deniedPermissions: [DeniedPermission] = verdicts.denied
-    let unanswered: [Permission] = verdicts.unanswered
+    let unanswered: [Permission] = verdicts.unanswered.filter { $0 != .clientUnpause }
     guard !unanswered.isEmpty else { return deniedPermissions }
     for (permission, reply) in zip(unanswered, try await ask(unanswered.map(\.trial))) {
       guard case .error(let text) = reply else { continue }

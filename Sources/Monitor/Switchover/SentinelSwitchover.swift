@@ -51,7 +51,7 @@ extension TopologyMonitor {
       nodeLinks: nodeLinks, sentinelLinks: sentinelLinks)
     var handover = try await SentinelHandover(site, purpose: purpose)
     handover.facts.areWritesReplicated = configuration.areWritesReplicated()
-    if configuration.avoidsSlowNodes { handover.facts.exemptNodes = nodeSpeeds.slow }
+    if configuration.avoidsSlowNodes { handover.facts.exemptNodes = nodeSpeeds.possiblyAvoided }
     return handover
   }
 

@@ -86,7 +86,9 @@ extension Blueprint {
       request.sentinel = login(.sentinel, passwords.holdfastAtSentinels)
     }
     let text = ConfigurationText(
-      request: request, target: try Target(request), features: features, command: "generate")
+      request: request, target: try Target(request), features: features,
+      extras: isCluster && !features.isEmpty ? [("failover.spreadMasters", "true")] : [],
+      command: "generate")
     bundle.add("\(directory)/\(name)", access, text.yaml)
   }
 }

@@ -73,10 +73,10 @@ package struct Blueprint {
     file.set("dir", dataDirectory(of: node))
     file.set("maxmemory", maxMemory)
     file.set("replica-announce-ip", node.address.host)
-    // With Sentinel, `CLIENT UNPAUSE` shortens the guard's handover.
+    // With Sentinel, a switchover saves the old master's new role.
     file.enable(
       user: "holdfast", password: passwords.holdfastAtNodes,
-      adding: [isCluster ? Templates.clusterRules : "+client|unpause"])
+      adding: [isCluster ? Templates.clusterRules : "+config|rewrite"])
     file.enable(user: "replica", password: passwords.replication)
     file.set("masteruser", "replica")
     file.set("masterauth", passwords.replication)

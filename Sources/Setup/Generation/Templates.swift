@@ -120,8 +120,8 @@ enum Templates {
     # holdfastd's user (redis.username, redis.passwordFile). Safe failovers need role and client|kill, and `holdfast doctor`
     # needs acl|dryrun. Dangerous commands such as FLUSHALL are denied, even to scripts. With Sentinel, so is publishing to
     # __sentinel__:hello, where a client could announce a false master.
-    # Only failover.repointReplicas needs replicaof, only failover.hostLossMilliseconds needs client|list, and only
-    # failover.fastFailover needs client|pause.
+    # Failovers and switchovers use replicaof, client|pause and client|unpause. Add +config|rewrite to let a switchover
+    # save the old master's new role. Only failover.hostLossMilliseconds needs client|list.
     # Add each command of commands.allow, such as +flushdb, and +config|set for commands.keyspaceEvents.
     # Redis 6.2 rejects a rule in parentheses. Replace it with allchannels on a cluster. With Sentinel, replace it with
     # &PATTERN for each exact pattern that apps pass to PSUBSCRIBE, such as &/1.celery.pidbox or &__keyevent@*__:expired.
