@@ -174,7 +174,9 @@ let package = Package(
     // `holdfast guard`: hooks for starting and stopping a Redis node.
     .target(
       name: "ServerGuard",
-      dependencies: ["Failover", "Monitor", "Platform", "RESP", "Settings", "Setup", nioTLS] + nio,
+      dependencies: [
+        "Failover", "Monitor", "Platform", "RESP", "Settings", "Setup", "Wording", nioTLS,
+      ] + nio,
       swiftSettings: strict),
     .executableTarget(
       name: "holdfast",

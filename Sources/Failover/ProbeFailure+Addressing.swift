@@ -7,7 +7,7 @@ extension ProbeFailure {
     "this host has never reached that announced address (behind NAT, set redis.addressMap)"
 
   /// Whether no server answered at all.
-  var isConnectionFailure: Bool {
+  package var isConnectionFailure: Bool {
     switch self {
     case .refused, .unreachable, .timedOut: true
     case .tls, .authentication, .busy, .malformed: false

@@ -54,7 +54,7 @@ struct ClusterStart {
   {
     let latest = claims.filter { $0.id == former.id }.max { $0.epoch < $1.epoch } ?? former
     let later = claims.filter { $0.epoch > latest.epoch && $0.overlaps(latest) }
-    guard later.reduce(latest.slots, { $0.subtracting($1.slots) }).isEmpty,
+    guard latest.isReplaced(among: later),
       let heir = later.max(by: { $0.sharedSlotCount(latest) < $1.sharedSlotCount(latest) })
     else { return latest }
     return successor(of: heir, among: claims)
@@ -95,7 +95,7 @@ struct ClusterStart {
     return .masterless(
       MasterlessShard(
         own: ownAddress, master: named, peers: peers, electsRestartedReplicas: false,
-        electionTime: timeout * 2 + .seconds(2),
+        electionTime: MasterlessShard.electionTime(timeout: timeout),
         unpromotable: Set(nodes.filter { !$1.allowsFailover }.keys),
         outdated: Set(nodes.filter { $1.masterID != master.id }.keys),
         isMasterConfirmed: survey.hasMajority,

@@ -42,12 +42,7 @@ struct ClusterSurvey {
   /// Whether enough masters answer for an election.
   var hasMajority: Bool { 2 * masters.count(where: isAnswering) > masters.count }
 
-  /// Whether the node's slots all belong to later epochs in a table. That is final, because the
-  /// highest epoch wins wherever the two claims meet.
-  func isReplaced(in table: ClusterNodeTable) -> Bool {
-    table.nodes.filter { $0.id != own.id && $0.epoch > own.epoch }
-      .reduce(own.slots) { $0.subtracting($1.slots) }.isEmpty
-  }
+  func isReplaced(in table: ClusterNodeTable) -> Bool { own.isReplaced(among: table.nodes) }
 
   /// The answering replicas that can be promoted. Those on other hosts come first, and among them
   /// those whose host has the fewest masters.
@@ -57,5 +52,14 @@ struct ClusterSurvey {
     }
     return followers.filter { $0.allowsFailover && isAnswering($0) }.compactMap(\.address).distinct
       .sorted { rank($0) < rank($1) }
+  }
+}
+
+extension ClusterNode {
+  /// Whether its slots all belong to later epochs. That is final, because the highest epoch wins
+  /// wherever the two claims meet.
+  func isReplaced(among claims: [ClusterNode]) -> Bool {
+    claims.filter { $0.id != id && $0.epoch > epoch }.reduce(slots) { $0.subtracting($1.slots) }
+      .isEmpty
   }
 }

@@ -100,7 +100,7 @@ struct SentinelStart {
       .compactMap(\.record?.silentMilliseconds).min()
     return MasterlessShard(
       own: own, master: master, peers: peers.filter { listed.contains($0.key) },
-      electsRestartedReplicas: true, electionTime: timeout * 2 + .seconds(2),
+      electsRestartedReplicas: true, electionTime: MasterlessShard.electionTime(timeout: timeout),
       unpromotable: Set(
         replicas.filter { $0.priority == 0 }.map(\.address) + (isPromotable ? [] : [own])),
       hasHiddenReplicas: survey.polls.contains { $0.unannouncedCount > 0 },

@@ -45,7 +45,7 @@ struct SentinelSurvey {
   /// Whether sentinels are running, but the guard's login or master name does not work with any.
   var isMisconfigured: Bool {
     polls.isEmpty
-      && (!answers.values.isEmpty || answers.failures.values.contains(where: \.isFromServer))
+      && (!answers.values.isEmpty || !answers.failures.values.allSatisfy(\.isConnectionFailure))
   }
 
   /// Why a switchover has to wait for the sentinels.

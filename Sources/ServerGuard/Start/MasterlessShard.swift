@@ -38,6 +38,9 @@ struct MasterlessShard {
     nodes { $0.report?.hasBeenLinked == true }.isEmpty || wait >= electionTime / 2
   }
 
+  /// - Parameter timeout: After how long the servers mark a master as down.
+  static func electionTime(timeout: Duration) -> Duration { timeout * 2 + .seconds(2) }
+
   /// Covers a successor whose mark cannot be written or read.
   mutating func expect(successor node: NodeAddress) {
     guard var report = peers[node]?.report, report.hasData else { return }

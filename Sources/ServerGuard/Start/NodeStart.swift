@@ -2,6 +2,7 @@
 import Failover
 import Glibc
 import Platform
+import Wording
 
 /// One run of `guard start`: it collects the facts for each ``StartVerdict``, and carries it out.
 final class NodeStart {
@@ -28,11 +29,8 @@ final class NodeStart {
   /// Helps the operator to choose the node with the newest data.
   var advice: String {
     let disk = DataFiles(of: node).state
-    var (seconds, parts) = (time_t((lastRead?.history?.last ?? disk.modified) / 1000), tm())
-    gmtime_r(&seconds, &parts)
-    var text = [CChar](repeating: 0, count: 64)
-    let count = strftime(&text, text.count, "%F %T UTC", &parts)
-    let date = String(decoding: text.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    let last = ClockTime(milliseconds: lastRead?.history?.last ?? disk.modified, isUTC: true)
+    let date = "\(last.day) \(last.time.prefix { $0 != "." }) \(last.zone)"
     return (disk.hasData ? "This node's last write is from \(date). " : "This node has no data. ")
       + "To start anyway, which can lose writes, create \(overridePath)."
   }

@@ -18,7 +18,7 @@ extension Servers {
     }
     return answers.failures.reduce(into: answers.values) { peers, failure in
       let text = answers.silence(of: failure.key)
-      peers[failure.key] = failure.value.isFromServer ? .unreadable(text) : .silent(text)
+      peers[failure.key] = failure.value.isConnectionFailure ? .silent(text) : .unreadable(text)
     }
   }
 
@@ -32,16 +32,6 @@ extension Servers {
     guard case .unreachable = failure else { return nil }
     let replies = try? await beacons?.ask([[Beacon.command]], at: address)
     return replies?.first.flatMap(Beacon.init(reply:))
-  }
-}
-
-extension ProbeFailure {
-  /// Whether a server is running, although the query failed.
-  var isFromServer: Bool {
-    switch self {
-    case .authentication, .busy, .malformed, .tls: true
-    case .refused, .timedOut, .unreachable: false
-    }
   }
 }
 
