@@ -60,6 +60,10 @@ struct RepointTests {
       defer { recorder.stop() }
       let client = try await daemon.connect()
       try await Self.prepare(lab, daemon)
+      // Otherwise the old master is demoted immediately, and there is nothing to return to.
+      let commands = ["id", "kill", "list", "pause", "reply", "setname"].map { "+client|\($0)" }
+      try #require(
+        try await old.query(["ACL", "SETUSER", "default", "-client"] + commands) == .simple("OK"))
       #expect(try await client.command("HOLDFAST.DRILL", "PLANNED") == .simple("OK"))
       try await daemon.waitForLog("repointed replica")
       #expect(try await client.command("SET", "provisional", "1") == .simple("OK"))

@@ -34,10 +34,13 @@ struct SecondSwitchoverTests {
         try await first.info("replication")["master_link_status"] == "up"
       }
 
+      try #require(try await second.query(["CONFIG", "RESETSTAT"]).text == "OK")
       let words = ["switchover", "--yes", "--force", "--socket", daemon.socketPath]
       async let command = runProgram(Program.find("holdfast"), words, in: TestDirectory())
-      try await eventually("the command's lag check") {
-        try await first.query(["EXISTS", "holdfast:drill"]) == .integer(1)
+      // Each check of the master's permissions ends with DISCARD.
+      try await eventually("the command's second request") {
+        let calls = try await second.info("commandstats")["cmdstat_discard"] ?? ""
+        return Int(calls.dropFirst("calls=".count).prefix(while: \.isNumber)) ?? 0 >= 3
       }
       try await lab.rename("INFO", to: "INFO", at: [slow])
       let run = try await command

@@ -48,6 +48,7 @@ struct GenerationTests {
       file: folder.write("f.yaml", yaml), environment: [:], flags: [])
     let addresses = isCluster ? settings.cluster.addresses : settings.sentinel.addresses
     #expect(addresses.map(\.host) == Self.hosts && settings.durability.isInSync)
+    #expect(settings.spreadsMasters == isCluster)
   }
 
   @Test func neverReusesOrReplacesCredentials() throws {

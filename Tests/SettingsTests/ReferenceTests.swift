@@ -94,7 +94,7 @@ struct ReferenceTests {
     "failover.waitMilliseconds": "7", "failover.earlyCutOver": "crash",
     "failover.provisionalMilliseconds": "777", "failover.hasten": "refused",
     "failover.hopeless": "wait", "failover.repointReplicas": "true",
-    "failover.avoidSlowNodes": "true",
+    "failover.avoidSlowNodes": "true", "failover.spreadMasters": "true",
     "failover.sessionLeaseMilliseconds": "5000",
     "failover.slowReads": "fail", "failover.lostPops": "uncertain",
     "failover.hostLossMilliseconds": "777",

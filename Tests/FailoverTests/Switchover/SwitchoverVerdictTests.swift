@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+import Testing
+
+@testable import Failover
+
+@Suite struct SwitchoverVerdictTests {
+  private let master = NodeAddress(host: "a", port: 1)
+  private let replica = NodeAddress(host: "b", port: 1)
+  private let sibling = NodeAddress(host: "c", port: 1)
+
+  private func poll(_ host: String, id: String) -> SentinelPoll {
+    SentinelPoll(
+      address: NodeAddress(host: host, port: 2), id: id, record: MasterRecord(configEpoch: 3),
+      master: master, replicas: [ReplicaRecord(address: replica), ReplicaRecord(address: sibling)])
+  }
+
+  private var healthy: SwitchoverFacts {
+    let clock = ClockOffset(server: 0, asked: 0, answered: 0)
+    var node = NodeIdentity(role: "master", runID: "m", offset: 100, replicationID: "h")
+    var facts = SwitchoverFacts(
+      address: master, master: .init(identity: node, clock: clock), leader: poll("b", id: "1"))
+    facts.otherSentinels = [poll("c", id: "2")]
+    (node.role, node.master, node.isLinkedToMaster) = ("slave", master, true)
+    for address in [replica, sibling] {
+      facts.replicas[address] = .init(identity: node, clock: clock)
+    }
+    return facts
+  }
+
+  /// `expected` has a verdict for each purpose: requested, forced, node stop and automatic.
+  private func row(
+    _ expected: String, at location: SourceLocation = #_sourceLocation,
+    _ change: (inout SwitchoverFacts) -> Void
+  ) {
+    var facts = healthy
+    change(&facts)
+    let verdicts = SwitchoverPurpose.allCases.map { purpose -> String in
+      switch facts.verdict(for: purpose) {
+      case .start: "\(facts.freeze(for: purpose))"
+      case .lagging: "lag"
+      case .refuse: "no"
+      }
+    }
+    #expect(verdicts.joined(separator: " ") == expected, sourceLocation: location)
+  }
+
+  @Test func everyCandidateNeedsTheMastersOffset() {
+    row("held held held held") { _ in }
+    row("lag lag lag lag") { $0.replicas[replica]?.identity.offset = 99 }
+    row("lag lag lag lag") { $0.replicas[sibling]?.identity.replicationID = "other" }
+    row("lag lag lag lag") { $0.replicas[replica] = nil }
+    row("lag lag lag lag") {
+      $0.replicas[replica] = nil
+      $0.leader.replicas?[0].flags = .disconnected
+    }
+    row("held held held held") {
+      $0.replicas[replica] = nil
+      $0.leader.replicas?[0].flags = .subjectivelyDown
+    }
+    row("held held held held") {
+      $0.replicas[replica]?.identity.offset = 0
+      $0.leader.replicas?[0].priority = 0
+    }
+    row("no no no no") { $0.replicas[replica]?.identity.isLinkedToMaster = false }
+    row("no no no no") { $0.replicas[replica]?.identity.master = sibling }
+  }
+
+  @Test func theRolesMustBeSettled() {
+    row("no no no no") { $0.master.identity.role = "slave" }
+    row("no no no no") { $0.leader.master = replica }
+    row("no no no no") { $0.leader.replicas = [] }
+    row("no no no no") { $0.otherSentinels[0].record?.flags = .failoverInProgress }
+    row("no no no no") { $0.otherSentinels[0].replicas?[0].isReportedAsMaster = true }
+    row("held held held held") {
+      $0.leader.master = NodeAddress(host: "alias", port: 1)
+      $0.leader.record?.runID = "m"
+    }
+  }
+
+  @Test func thePurposesDifferInWhatTheyTolerate() {
+    row("no no held no") {
+      $0.replicas[replica]?.clock = ClockOffset(server: 9000, asked: 0, answered: 0)
+    }
+    row("unavailable unavailable unavailable no") { $0.mayPause = false }
+    row("unavailable unavailable renewed no") { $0.mayDemote = false }
+    row("unavailable unavailable no no") { $0.leader.unannouncedCount = 1 }
+    row("held held held held") { $0.exemptNodes = [replica] }
+    row("no unavailable renewed no") { ($0.exemptNodes, $0.mayDemote) = ([replica], false) }
+  }
+
+  @Test func theLeaderIsTheLowestAbleSentinelOnAnotherHost() {
+    var polls = ["a", "b", "c", "d", "e", "f"].map { poll($0, id: $0) }
+    polls[1].isTilted = true
+    polls[2].record?.configEpoch = 2
+    polls[3].replicas = []
+    let leaders = SwitchoverFacts.leaders(among: polls.reversed(), mastersHost: ["a"])
+    #expect(leaders.map(\.id) == ["e", "f", "a"])
+  }
+}
