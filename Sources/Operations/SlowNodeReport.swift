@@ -14,7 +14,7 @@ extension TrackerStatus {
     return Troubles.Trouble(
       part: "slow-node",
       text: "\(names) \(nodes.count == 1 ? "is" : "are") much slower than the other nodes",
-      advice: "Check the host's CPU limits, disk and network.\(setting)")
+      advice: "Check the host's load, CPU limits, disk and network.\(setting)")
   }
 }
 

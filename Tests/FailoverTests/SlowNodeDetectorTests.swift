@@ -122,6 +122,9 @@ struct SlowNodeDetectorTests {
       var (cut, lost) = (Shard(seed: seed), Shard(seed: seed))
       cut.run([1: .cut], milliseconds: 1800)
       #expect(cut.detector.speeds.stalled == [Shard.addresses[1]], "seed \(seed)")
+      var crashed = cut
+      crashed.run([0: .hang, 1: .cut], milliseconds: 5000)
+      #expect(crashed.detector.speeds.suspected == [Shard.addresses[1]], "seed \(seed)")
       cut.run([:], milliseconds: 200)
       #expect(cut.detector.speeds.stalled == [], "seed \(seed)")
       lost.run([0: .hang, 1: .cut], milliseconds: 5000)

@@ -72,7 +72,7 @@ extension ServerLayout {
     slowNodes.first.map {
       .atRisk(
         reason: "after the loss of another host, writes would depend on the slow node \($0)",
-        advice: "Repair or replace its host.")
+        advice: "Reduce its load, or repair its host.")
     }
   }
 

@@ -8,7 +8,7 @@ package struct NodeSpeeds: Sendable, Equatable {
   package var prompt: Set<NodeAddress>
   /// The replicas that have stopped receiving data, although their master answers.
   package var stalled: Set<NodeAddress>
-  /// The nodes that are close to being slow, so that another host may have marked them already.
+  /// The nodes that were recently close to being slow or stalled. Another host may avoid them.
   package var suspected: Set<NodeAddress>
 
   package init(

@@ -13,7 +13,8 @@ package struct SlowNodeDetector: Sendable {
   private static let markMilliseconds: Int64 = 30_000
   /// Longer than TCP's first retransmission takes.
   private static let stalledMilliseconds: Int64 = 400
-  /// How long a late answer is investigated if a master's own work explains it.
+  /// A delay that is smaller, or that a master's own work explains, is investigated only briefly.
+  private static let noticeableMilliseconds: Int64 = 100
   private static let followUpMilliseconds: Int64 = 1000
 
   package private(set) var speeds = NodeSpeeds()
@@ -21,6 +22,8 @@ package struct SlowNodeDetector: Sendable {
   private var nodes: [NodeAddress: NodeDelays] = [:]
   /// A mark outlasts a change of role, and a node's absence.
   private var markedAt: [NodeAddress: Int64] = [:]
+  /// A suspicion outlasts the master, because it matters in the failover that follows.
+  private var suspectedAt: [NodeAddress: Int64] = [:]
   /// The nodes whose shards need frequent samples for a verdict.
   private var investigated: Set<NodeAddress> = []
 
@@ -28,7 +31,7 @@ package struct SlowNodeDetector: Sendable {
 
   /// Sets the nodes of each shard, and ends the marks that have expired.
   package mutating func watch(_ shards: [Set<NodeAddress>], at now: Int64) {
-    let previous = Set(nodes.keys).union(markedAt.keys)
+    let previous = Set(nodes.keys).union(markedAt.keys).union(suspectedAt.keys)
     peers = [:]
     for shard in shards {
       for node in shard { peers[node] = shard.filter { $0 != node }.sorted { "\($0)" < "\($1)" } }
@@ -82,7 +85,11 @@ package struct SlowNodeDetector: Sendable {
     }
     let isSlow = markedAt[address] != nil
     speeds.slow.include(address, if: isSlow)
-    speeds.suspected.include(address, if: isSuspected)
+    if isSuspected || node.currentLag >= Self.stalledMilliseconds / 2 {
+      suspectedAt[address] = node.lateAt
+    }
+    if let at = suspectedAt[address], now - at >= NodeDelays.window { suspectedAt[address] = nil }
+    speeds.suspected.include(address, if: suspectedAt[address] != nil)
     speeds.stalled.include(address, if: node.currentLag >= Self.stalledMilliseconds)
     let silence = now - (node.askedAt ?? now)
     speeds.prompt.include(
@@ -94,8 +101,9 @@ package struct SlowNodeDetector: Sendable {
       return investigated.include(address, if: now - at > Self.markMilliseconds / 2)
     }
     let wasJustLate = node.lateAt.map { now - $0 < Self.followUpMilliseconds } ?? false
+    let isNoticeable = delay >= Self.noticeableMilliseconds && standsOut(delay)
     investigated.include(
-      address, if: standsOut(delay) || wasJustLate && (own.wasBehind || standsOut(own.total)))
+      address, if: isNoticeable || wasJustLate && (own.wasBehind || standsOut(own.total)))
   }
 }
 

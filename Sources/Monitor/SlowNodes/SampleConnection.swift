@@ -66,7 +66,7 @@ struct SampleConnection {
     return sample
   }
 
-  /// The time spent in ``blockingCommands`` since the last call. The reply is too long to ask always.
+  /// The time spent in ``blockingCommands`` since the last call. Only a late sample needs it.
   private mutating func newBlockedMilliseconds(on open: RESPConnection)
     async throws(ConnectionError) -> Int64
   {

@@ -146,7 +146,7 @@ struct FailoverConditions {
     if offsets.values.max() ?? 0 < master.offset { return "all replicas are missing writes" }
     // Only the sentinels' messages advance the offset of a master that rejects writes.
     if cause == .diskError { offsets = offsets.mapValues { min($0, master.offset) } }
-    // What a slow replica lacks may have been acknowledged, so no prediction is good enough.
+    // A wrong prediction would lose the acknowledged writes that a slow replica lacks.
     let highest = offsets.values.max() ?? 0
     if cause != .restart,
       let slow = selection.possible.first(where: {
