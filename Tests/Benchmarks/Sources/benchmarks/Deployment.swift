@@ -54,7 +54,7 @@ struct Deployment {
     guard isRecommended else { return configuration }
     for setting in Feature.recommended(for: kind).flatMap(\.settings) {
       switch setting {
-      case (Feature.fastFailover.key, _), (Feature.repointing.key, _):
+      case (Feature.fastFailover.key, _), (Feature.repointing.key, _), (Feature.slowNodes.key, _):
         break  // Only the control plane uses these.
       case (Feature.hostLoss.key, let limit):
         configuration.hostLoss = Int64(limit).flatMap { HostLossTiming(limitMilliseconds: $0) }
