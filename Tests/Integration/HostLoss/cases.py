@@ -9,6 +9,7 @@ import event_check
 import exactly_once
 import guarded_starts
 import slow_replicas
+import switchovers
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
@@ -51,6 +52,33 @@ def _starts(plain: Setup) -> Iterator[tuple[str, Case]]:
         yield "foreign master", Case(guarded_starts.foreign_master, plain)
 
 
+def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
+    setup, manual = replace(plain, uses_acls=True), ("--no-avoid-slow-nodes",)
+    yield "stuttering master", Case(switchovers.stuttering_master, setup, manual)
+    yield "full memory", Case(switchovers.full_memory, setup)
+    yield "slow master", Case(switchovers.slow_master, setup)
+    yield "ten daemons", Case(
+        partial(switchovers.slow_master, daemon_count=10, observed_seconds=switchovers.OBSERVED_SECONDS), setup)
+    yield "control without avoidance", Case(switchovers.slow_master, setup, manual, switchovers.NOT_MOVED)
+    if plain.is_cluster:
+        yield "spread", Case(switchovers.spread, setup)
+        yield "late stop and spread", Case(
+            partial(switchovers.spread, observed_seconds=switchovers.OBSERVED_SECONDS), setup)
+        yield "control without spreading", Case(
+            partial(switchovers.spread, is_on=False), setup, control_symptom=switchovers.NOT_MOVED)
+        return
+    yield "busy stream", Case(switchovers.busy_stream, setup)
+    yield "no stamps", Case(switchovers.busy_stream, setup, ("--no-exactly-once",))
+    yield "asynchronous", Case(switchovers.busy_stream, setup, NO_DURABILITY)
+    yield "control without the pause", Case(
+        partial(switchovers.busy_stream, may_pause=False), setup, control_symptom=switchovers.FULL_RESYNC)
+    yield "older ACL and full memory", Case(partial(switchovers.full_memory, may_pause=False), setup)
+    yield "older ACL and the guard", Case(switchovers.guard_without_unpause, setup)
+    yield "lagging replica", Case(switchovers.lagging_replica, setup)
+    for name, kills_master in ("master", True), ("daemon", False):
+        yield f"killed {name}", Case(partial(switchovers.interrupted, kills_master=kills_master), setup)
+
+
 def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     plain = Setup(mode == "cluster", SERVER_TIMEOUT_MILLISECONDS)
     secured = replace(plain, uses_tls=True, uses_acls=True)
@@ -69,6 +97,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "guarded clean restart, TLS and ACLs", Case(
         partial(event_check.check, GUARDED_EVENTS["clean restart"]), secured)
     yield from ((f"guarded start, {name}", case) for name, case in _starts(plain))
+    yield from ((f"handover, {name}", case) for name, case in _switchovers(plain))
     if plain.is_cluster:
         yield "guarded crash of two masters", Case(partial(event_check.check, LOST_MAJORITY), plain)
     yield "false alarms", Case(false_alarms, plain)
@@ -130,6 +159,8 @@ QUICK = (
     "cluster: partition",
     "cluster: slow replica",
     "sentinel: slow replica",
+    "cluster: handover, spread",
+    "sentinel: handover, slow master",
     "cluster: reboot",
     "cluster: replica restarts",
     "sentinel: clean restart, ACLs",
@@ -150,6 +181,8 @@ QUICK = (
     "cluster: kill",
     "sentinel: lost host",
     "sentinel: switchover",
+    "sentinel: handover, busy stream",
+    "sentinel: handover, full memory",
     "sentinel: clean stop",
     "cluster: failover and stop",
     "sentinel: both replicas stall",
