@@ -8,7 +8,7 @@ from pathlib import Path
 import resp
 from debian_host import PACKAGES, STEP_SECONDS, DebianTerminal, Host
 from operator_steps import OperatorSteps
-from pages import WALKTHROUGH
+from pages import PATCHING, WALKTHROUGH
 from process_lab import poll
 
 SERVER_HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
@@ -122,7 +122,7 @@ class DebianLab(OperatorSteps):
 
     def spread_masters(self):
         if self.is_cluster:
-            self.app.run(WALKTHROUGH.spread)
+            self.app.run(PATCHING.settle_cluster + "settle")
 
     def check_doctor(self, event):
         output = self.app.run(WALKTHROUGH.check)

@@ -40,7 +40,6 @@ def follow(lab: DebianLab) -> None:
     check("each write during the reboot ran once", counts == [str(count + 1) for count in range(300)], output)
     journal = lab.hosts[SERVER_HOSTS[0]].guard_log()
     check("the guard handed over", "Handed over" in journal, journal)
-    lab.spread_masters()
     lab.app.run(WALKTHROUGH.settle)
     lab.check_doctor("the reboot")
 
