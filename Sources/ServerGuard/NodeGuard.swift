@@ -85,7 +85,8 @@ package struct NodeGuard: Sendable {
         try ServerAccess.login(sentinel.username, sentinel.passwordFile, "sentinel.passwordFile")
       return SentinelGuard(
         file: node, masterName: sentinel.master, seeds: sentinel.addresses, nodes: nodes,
-        sentinels: Servers(try ServerAccess.probe(login, sentinel.tls, redis.addressMap)))
+        sentinels: Servers(try ServerAccess.probe(login, sentinel.tls, redis.addressMap)),
+        mayOmitReplica: settings.avoidsSlowNodes && settings.durability.isInSync)
     }
   }
 

@@ -4,6 +4,9 @@ import RESP
 
 // The steps after the request. If any of them fails, Sentinel performs it later.
 extension SentinelHandover {
+  /// Daemons stop sending writes when the leader announces its failover. This lets their last
+  /// writes finish, and ends before the leader's third tick promotes a replica.
+  private static let fenceTime = Duration.milliseconds(50)
   /// Lets daemons read the old master's last replies, and the other sentinels learn the news.
   private static let drainTime = Duration.seconds(1)
 
@@ -11,6 +14,10 @@ extension SentinelHandover {
   @discardableResult
   package mutating func finish(until deadline: ContinuousClock.Instant) async throws -> NodeAddress
   {
+    if !pausesFirst, freeze != .unavailable {
+      try await Task.sleep(for: Self.fenceTime)
+      try? await pause()
+    }
     // A failover that takes longer is stuck, and must not keep a healthy master paused.
     let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
     var (link, isFollowed) = (leader, false)
@@ -19,7 +26,7 @@ extension SentinelHandover {
       if let poll = try? await link.poll(site.masterName), let named = poll.master {
         let isSeen = named != facts.leader.master
         let selected = poll.replicas?.first { $0.flags.contains(.promoted) }?.address
-        // This cannot wait for the leader: daemons soon give up on the old master's replies.
+        // This cannot wait for the leader, because the pause may expire first.
         if !isFollowed, let node = isSeen ? named : selected { isFollowed = await follow(node) }
         if isSeen {
           if isFollowed, purpose != .nodeStop { try await completeDemotion() }
@@ -46,7 +53,7 @@ extension SentinelHandover {
     let others: [NodeAddress] = (facts.leader.replicas ?? []).filter {
       $0.address != selected && !$0.flags.contains(.subjectivelyDown)
     }.map(\.address)
-    // Paused writes then get READONLY, which daemons retry.
+    // Paused writes then get READONLY.
     async let demotion = try? master.ask(
       [command] + (freeze == .held ? [["CLIENT", "UNPAUSE"]] : []))
     _ = await answers(of: others) { [site] address -> [RESPValue]? in

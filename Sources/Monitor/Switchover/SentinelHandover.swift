@@ -4,8 +4,8 @@ import RESP
 
 /// Replaces a running master through Sentinel, for operators, guards and daemons alike.
 ///
-/// The master's writes are paused first, and the failover starts once every candidate has its
-/// offset. Any replica that Sentinel selects then has every write, and no node needs a full resync.
+/// The master's writes are paused before the promotion, so that no node gets ahead of the promoted
+/// one and needs a full resync.
 ///
 /// A node has one pause for all clients, and another host's handover may rely on it. So a pause is
 /// only ended after the demotion. If the handover fails or its process dies, the pause expires.
@@ -47,19 +47,33 @@ package struct SentinelHandover: Sendable {
   let leader: ServerLink
   private let replicas: [NodeAddress: ServerLink]
   var facts: SwitchoverFacts
+  /// Whether the failover starts only once every candidate has the paused master's offset. That is
+  /// required if writes may be confirmed without a slow replica. But a write that the pause catches
+  /// gets no reply before the cut-over, and is `UNCERTAIN` unless it has a stamp. So the pause
+  /// otherwise follows the daemons' fences.
+  package var pausesFirst = true
+  /// Whether daemons have recently sent exactly-once writes to database 0.
+  package let hasStamps: Bool
   /// When the last pause was sent. It began no earlier.
   private var pausedAt: Int64?
+  /// How long reading the leader and the replicas took before the pause.
+  private var roundMilliseconds: Int64 = 0
 
   var freeze: WriteFreeze { facts.freeze(for: purpose) }
   private var now: Int64 { TopologyMonitor.nowMilliseconds }
   private var pauseMilliseconds: Int64 {
-    freeze == .held ? Self.heldPauseMilliseconds : Self.renewedPauseMilliseconds
+    guard freeze == .renewed else { return Self.heldPauseMilliseconds }
+    // With distant servers, the shortest pause would expire during every check.
+    return min(
+      max(Self.renewedPauseMilliseconds, 4 * roundMilliseconds), Self.heldPauseMilliseconds)
   }
 
   /// Connects to the servers and chooses the leader. Changes nothing.
   package init(_ site: Site, purpose: SwitchoverPurpose) async throws(FailoverRefusal) {
     (self.site, self.purpose) = (site, purpose)
-    let own = try await site.nodeLinks.reach(site.master, after: Self.trials)
+    let own = try await site.nodeLinks.reach(
+      site.master, after: Self.trials + [["EXISTS", StampKey.name]])
+    hasStamps = own.replies.last == .integer(1)
     let sentinels = await answers(of: site.sentinels) { try await Sentinel($0, site) }
     let polls: [SentinelPoll] = site.sentinels.compactMap { sentinels[$0]?.poll }
     let able: [Sentinel] = SwitchoverFacts.leaders(among: polls, mastersHost: site.mastersHost)
@@ -71,7 +85,7 @@ package struct SentinelHandover: Sendable {
     var facts = SwitchoverFacts(address: site.master, master: own.node, leader: chosen.poll)
     facts.otherSentinels = polls.filter { $0.id != chosen.poll.id }
     facts.mayPause = Self.denial(own.replies[0]) == nil
-    facts.mayDemote = own.replies.dropFirst().allSatisfy { Self.denial($0) == nil }
+    facts.mayDemote = own.replies.dropFirst().dropLast().allSatisfy { Self.denial($0) == nil }
     (master, leader, self.facts) = (own.link, chosen.link, facts)
     replicas = await answers(of: facts.candidates.map(\.address)) {
       try await site.nodeLinks.reach($0).link
@@ -83,12 +97,12 @@ package struct SentinelHandover: Sendable {
     try await waitForReplicas(pausing: false)
   }
 
-  /// Pauses the master and requests the failover. Returns when the request was sent.
+  /// Requests the failover, and returns the time of that request. Call ``check()`` first.
   ///
   /// - Parameter deadline: No failover is requested after this time.
   @discardableResult
   package mutating func start(by deadline: Int64 = .max) async throws(FailoverRefusal) -> Int64 {
-    if freeze != .unavailable { try await waitForReplicas(pausing: true) }
+    if pausesFirst, freeze != .unavailable { try await waitForReplicas(pausing: true) }
     var request = FailoverRequest(
       masterName: site.masterName, sentinelID: facts.leader.id,
       master: facts.leader.master ?? site.master)
@@ -112,7 +126,9 @@ package struct SentinelHandover: Sendable {
     if pausing { try await pause() }
     let deadline = now + Self.catchUpMilliseconds
     while true {
+      let began = now
       try await readLeaderAndReplicas()
+      if !pausing { roundMilliseconds = now - began }
       let isLast = now >= deadline || Task.isCancelled
       let isExpiring = pausedAt.map { now - $0 > pauseMilliseconds / 2 } ?? false
       switch facts.verdict(for: purpose) {

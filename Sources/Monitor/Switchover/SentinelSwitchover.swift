@@ -52,6 +52,10 @@ extension TopologyMonitor {
     var handover = try await SentinelHandover(site, purpose: purpose)
     handover.facts.areWritesReplicated = configuration.areWritesReplicated()
     if configuration.avoidsSlowNodes { handover.facts.exemptNodes = nodeSpeeds.possiblyAvoided }
+    let mayOmitReplica = configuration.avoidsSlowNodes && configuration.areWritesReplicated()
+    handover.pausesFirst =
+      purpose == .automatic
+      || mayOmitReplica && (handover.hasStamps || !handover.facts.exemptNodes.isEmpty)
     return handover
   }
 

@@ -61,7 +61,7 @@ package struct Console: Sendable {
     "HOLDFAST.DRILL PLANNED [master [LAGGING]] -- Start a real switchover. A cluster needs master. "
       + "The subcommand DELAY returns the milliseconds until one would pause writes least. "
       + "With Sentinel, PLANNED SYNCED refuses a lagging replica, PLANNED LAGGING accepts one, "
-      + "and PAUSES returns 1 if the master would be paused first.",
+      + "and PAUSES returns 1 if the master would be paused.",
     "HOLDFAST.CLUSTER SEEDS|ACCEPT node-id -- Return the seeds' cluster, or switch to it.",
     "HOLDFAST.DURABILITY [mode] -- Get or set the durability of this connection's writes.",
     "HOLDFAST.HELP -- Print this help.",

@@ -15,6 +15,8 @@ struct SentinelGuard: GuardedTopology {
   let seeds: [NodeAddress]
   let nodes: Servers
   let sentinels: Servers
+  /// Whether the settings say that daemons confirm writes without a slow replica.
+  let mayOmitReplica: Bool
 
   func situation(_ disk: DiskState, markAt location: MarkLocation?) async -> StartSituation {
     let survey = await survey()
@@ -89,6 +91,8 @@ struct SentinelGuard: GuardedTopology {
     let promoted: NodeAddress
     do {
       var handover = try await SentinelHandover(site, purpose: .nodeStop)
+      // The daemons' settings may be newer than the guard's, and stamps make this order harmless.
+      handover.pausesFirst = mayOmitReplica || handover.hasStamps
       try await Task.sleep(until: start)
       try await handover.check()
       try await handover.start()

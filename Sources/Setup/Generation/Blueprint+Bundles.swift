@@ -32,7 +32,10 @@ extension Blueprint {
 
   private func serverBundle(_ host: String) throws(SetupError) -> HostBundle {
     var bundle = HostBundle(role: .server(address: host))
-    try addSettings(to: &bundle, in: "/etc/redis", named: "holdfast.yaml", .redis, features: [])
+    // With Sentinel, these features determine the order of the guard's handover.
+    try addSettings(
+      to: &bundle, in: "/etc/redis", named: "holdfast.yaml", .redis,
+      features: isCluster ? [] : [.slowNodes, .durability])
     for node in nodes where node.address.host == host {
       let unit = isCluster ? "redis-server@\(node.address.port)" : "redis-server"
       let path = isCluster ? "/etc/redis/redis-\(node.address.port).conf" : "/etc/redis/redis.conf"
