@@ -120,7 +120,9 @@ struct RecommendedSetupTests {
         #expect(try await lab.initialMaster.info("stats")["sync_partial_ok"] == "0")
       }
 
-      let options = ["--no-fast-failover", "--no-repoint-replicas", "--no-durability"]
+      let options = [
+        "--no-fast-failover", "--no-repoint-replicas", "--no-avoid-slow-nodes", "--no-durability",
+      ]
       _ = try await user.initialize(arguments + options)
       #expect(user.folder.read("holdfastd.yaml").hasSuffix("passwordFile: \(password)\n"))
     }
@@ -151,11 +153,13 @@ struct RecommendedSetupTests {
       #expect(
         text.hasSuffix(
           "failover:\n  fastFailover: true\n  hostLossMilliseconds: 600\n  slowReads: fail\n"
-            + "  sessionLeaseMilliseconds: 5000\n"))
+            + "  sessionLeaseMilliseconds: 5000\n  avoidSlowNodes: true\n"))
 
       let plain =
         ["--config", user.file]
-        + setting("failover.fastFailover=false", "failover.hostLossMilliseconds=0")
+        + setting(
+          "failover.fastFailover=false", "failover.hostLossMilliseconds=0",
+          "failover.avoidSlowNodes=false")
       try await withDaemon(try await Daemon.start(arguments: plain)) { daemon in
         try await daemon.waitUntilServing()
         let findings = try await user.ask("doctor", daemon)

@@ -217,7 +217,7 @@ _holdfast_generate() {
 
 _holdfast_init() {
     repeating_flags=()
-    non_repeating_flags=(--force --no-fast-failover --no-repoint-replicas --no-host-loss --no-durability --no-exactly-once --tls --version -h --help)
+    non_repeating_flags=(--force --no-fast-failover --no-repoint-replicas --no-host-loss --no-avoid-slow-nodes --no-durability --no-exactly-once --tls --version -h --help)
     repeating_options=(--sentinels --cluster)
     non_repeating_options=(--redis --master --output --listen --redis-password-file --redis-username --sentinel-password-file --sentinel-username --tls-ca-file --tls-cert-file --tls-key-file --tls-server-name)
     __holdfast_offer_flags_options -1

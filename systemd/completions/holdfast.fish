@@ -26,7 +26,7 @@ function __holdfast_parse_tokens -S
         case 'generate'
             __holdfast_parse_subcommand -r 1 'cluster' 'maxmemory=' 'output=' 'version' 'h/help'
         case 'init'
-            __holdfast_parse_subcommand -r 1 'sentinels=+' 'cluster=+' 'redis=' 'master=' 'output=' 'listen=' 'force' 'no-fast-failover' 'no-repoint-replicas' 'no-host-loss' 'no-durability' 'no-exactly-once' 'redis-password-file=' 'redis-username=' 'sentinel-password-file=' 'sentinel-username=' 'tls' 'tls-ca-file=' 'tls-cert-file=' 'tls-key-file=' 'tls-server-name=' 'version' 'h/help'
+            __holdfast_parse_subcommand -r 1 'sentinels=+' 'cluster=+' 'redis=' 'master=' 'output=' 'listen=' 'force' 'no-fast-failover' 'no-repoint-replicas' 'no-host-loss' 'no-avoid-slow-nodes' 'no-durability' 'no-exactly-once' 'redis-password-file=' 'redis-username=' 'sentinel-password-file=' 'sentinel-username=' 'tls' 'tls-ca-file=' 'tls-cert-file=' 'tls-key-file=' 'tls-server-name=' 'version' 'h/help'
         case 'config'
             __holdfast_parse_subcommand 0 'version' 'h/help'
             switch $unparsed_tokens[1]
@@ -194,6 +194,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-fast-failover' -l 'no-fast-failover' -d 'Leave crashes to the servers\' timeout. Implies --no-host-loss.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-repoint-replicas' -l 'no-repoint-replicas' -d 'Leave it to Sentinel to point replicas at a new master.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-host-loss' -l 'no-host-loss' -d 'Leave a lost host to the servers\' timeout.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-avoid-slow-nodes' -l 'no-avoid-slow-nodes' -d 'Wait for a slow replica, and keep a slow master.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-durability' -l 'no-durability' -d 'Acknowledge writes before the replicas have them.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" no-exactly-once' -l 'no-exactly-once' -d 'Reply UNCERTAIN to non-idempotent writes that a failover interrupts.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast init" redis-password-file' -l 'redis-password-file' -d 'A file with Redis\' password.' -rF

@@ -118,6 +118,7 @@ _holdfast_init() {
         '--no-fast-failover[Leave crashes to the servers'\'' timeout. Implies --no-host-loss.]'
         '--no-repoint-replicas[Leave it to Sentinel to point replicas at a new master.]'
         '--no-host-loss[Leave a lost host to the servers'\'' timeout.]'
+        '--no-avoid-slow-nodes[Wait for a slow replica, and keep a slow master.]'
         '--no-durability[Acknowledge writes before the replicas have them.]'
         '--no-exactly-once[Reply UNCERTAIN to non-idempotent writes that a failover interrupts.]'
         '--redis-password-file[A file with Redis'\'' password.]:path:_files'

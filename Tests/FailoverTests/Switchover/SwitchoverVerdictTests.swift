@@ -62,7 +62,10 @@ import Testing
       $0.leader.replicas?[0].priority = 0
     }
     row("no no no no") { $0.replicas[replica]?.identity.isLinkedToMaster = false }
-    row("no no no no") { $0.replicas[replica]?.identity.master = sibling }
+    row("no no no no") {
+      $0.replicas[replica]?.identity.master = sibling
+      $0.master.identity.replicas = [ConnectedReplica(address: sibling, offset: 100)]
+    }
   }
 
   @Test func theRolesMustBeSettled() {
