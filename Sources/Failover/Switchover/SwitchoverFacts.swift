@@ -52,7 +52,7 @@ package struct SwitchoverFacts: Sendable {
   /// Whether the master allows both `REPLICAOF` and `CLIENT UNPAUSE`.
   package var mayDemote = true
   package var areWritesReplicated = true
-  /// The nodes that writes do not wait for, because they are slow.
+  /// The nodes that writes may not wait for, because they are slow.
   package var exemptNodes: Set<NodeAddress> = []
 
   package init(address: NodeAddress, master: Node, leader: SentinelPoll) {
@@ -78,6 +78,12 @@ package struct SwitchoverFacts: Sendable {
   /// The replicas that the leader might select. It ranks them by old offsets, so all of them count.
   package var candidates: [ReplicaRecord] {
     (leader.replicas ?? []).filter { $0.priority > 0 && !$0.flags.contains(.subjectivelyDown) }
+  }
+
+  /// The shortest timeout of any sentinel, and at most the default one.
+  package var downAfterMilliseconds: Int64 {
+    ([leader] + otherSentinels).compactMap(\.record?.downAfterMilliseconds).filter { $0 > 0 }
+      .reduce(30_000, min)
   }
 
   package func freeze(for purpose: SwitchoverPurpose) -> WriteFreeze {
@@ -132,11 +138,11 @@ package struct SwitchoverFacts: Sendable {
     switch purpose {
     case .forced: return nil
     case .automatic: return cause
-    case .nodeStop: return isHidden ? cause : nil
-    case .requested:
+    case .nodeStop where isHidden: return cause
+    case .requested, .nodeStop:
       // It could fall behind again between the check and the daemons' fences.
       let slow = candidates.first { exemptNodes.contains($0.address) }
-      return slow.map { "replica \($0.address) is slow, and \(cause)" }
+      return slow.map { "replica \($0.address) may be slow, and \(cause)" }
     }
   }
 

@@ -7,7 +7,7 @@ extension SentinelHandover {
   /// Daemons stop sending writes when the leader announces its failover. This lets their last
   /// writes finish, and ends before the leader's third tick promotes a replica.
   private static let fenceTime = Duration.milliseconds(50)
-  /// Lets daemons read the old master's last replies, and the other sentinels learn the news.
+  /// Lets daemons read the old master's last replies, and the other sentinels see the new master.
   private static let drainTime = Duration.seconds(1)
 
   /// Points the other nodes at the promoted one, and returns it once the leader has seen it.
@@ -22,7 +22,11 @@ extension SentinelHandover {
     let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
     var (link, isFollowed) = (leader, false)
     repeat {
-      if freeze == .renewed, !isFollowed, .now < renewalsEnd { try? await pause() }
+      if !isFollowed, .now < renewalsEnd, let times = writePause, times.isRenewable,
+        freeze == .renewed || times.isExpiring(at: now)
+      {
+        try? await pause()
+      }
       if let poll = try? await link.poll(site.masterName), let named = poll.master {
         let isSeen = named != facts.leader.master
         let selected = poll.replicas?.first { $0.flags.contains(.promoted) }?.address

@@ -31,9 +31,10 @@ package struct SentinelHandover: Sendable {
 
   /// See `WriteFreeze.renewed`.
   package static let renewedPauseMilliseconds: Int64 = 300
-  /// A pause also blocks the sentinels' pings, so it must stay below their timeout.
   static let heldPauseMilliseconds: Int64 = 3000
   private static let catchUpMilliseconds: Int64 = 2000
+  /// A sentinel that is slower keeps its earlier report, instead of prolonging the pause.
+  private static let recheckMilliseconds: Int64 = 200
   static let pollInterval = Duration.milliseconds(10)
   /// Redis checks the ACL when it queues a command, or before it rejects an argument.
   private static let trials: [[String]] = [
@@ -45,8 +46,9 @@ package struct SentinelHandover: Sendable {
   let purpose: SwitchoverPurpose
   let master: ServerLink
   let leader: ServerLink
+  private let otherSentinels: [NodeAddress: ServerLink]
   private let replicas: [NodeAddress: ServerLink]
-  var facts: SwitchoverFacts
+  package var facts: SwitchoverFacts
   /// Whether the failover starts only once every candidate has the paused master's offset. That is
   /// required if writes may be confirmed without a slow replica. But a write that the pause catches
   /// gets no reply before the cut-over, and is `UNCERTAIN` unless it has a stamp. So the pause
@@ -54,13 +56,12 @@ package struct SentinelHandover: Sendable {
   package var pausesFirst = true
   /// Whether daemons have recently sent exactly-once writes to database 0.
   package let hasStamps: Bool
-  /// When the last pause was sent. It began no earlier.
-  private var pausedAt: Int64?
-  /// How long reading the leader and the replicas took before the pause.
+  private(set) var writePause: WritePause?
+  /// How long reading the sentinels and the replicas took before the pause.
   private var roundMilliseconds: Int64 = 0
 
   var freeze: WriteFreeze { facts.freeze(for: purpose) }
-  private var now: Int64 { TopologyMonitor.nowMilliseconds }
+  var now: Int64 { TopologyMonitor.nowMilliseconds }
   private var pauseMilliseconds: Int64 {
     guard freeze == .renewed else { return Self.heldPauseMilliseconds }
     // With distant servers, the shortest pause would expire during every check.
@@ -86,6 +87,7 @@ package struct SentinelHandover: Sendable {
     facts.otherSentinels = polls.filter { $0.id != chosen.poll.id }
     facts.mayPause = Self.denial(own.replies[0]) == nil
     facts.mayDemote = own.replies.dropFirst().dropLast().allSatisfy { Self.denial($0) == nil }
+    otherSentinels = sentinels.filter { $0.value.poll.id != chosen.poll.id }.mapValues(\.link)
     (master, leader, self.facts) = (own.link, chosen.link, facts)
     replicas = await answers(of: facts.candidates.map(\.address)) {
       try await site.nodeLinks.reach($0).link
@@ -106,9 +108,8 @@ package struct SentinelHandover: Sendable {
     var request = FailoverRequest(
       masterName: site.masterName, sentinelID: facts.leader.id,
       master: facts.leader.master ?? site.master)
-    // The rest of the pause covers the request's timeout, and the daemons' fences.
-    request.deadlineMilliseconds = min(
-      deadline, pausedAt.map { $0 + pauseMilliseconds * 3 / 5 } ?? .max)
+    request.deadlineMilliseconds =
+      purpose == .forced ? deadline : min(deadline, writePause?.requestDeadline ?? .max)
     switch await request.send(on: leader) {
     case .accepted(let sentAt): return sentAt
     case .unnecessary, nil:
@@ -127,13 +128,14 @@ package struct SentinelHandover: Sendable {
     let deadline = now + Self.catchUpMilliseconds
     while true {
       let began = now
-      try await readLeaderAndReplicas()
+      try await readServers()
       if !pausing { roundMilliseconds = now - began }
-      let isLast = now >= deadline || Task.isCancelled
-      let isExpiring = pausedAt.map { now - $0 > pauseMilliseconds / 2 } ?? false
+      let isExpiring = writePause?.isExpiring(at: now) == true
+      let isLast =
+        now >= deadline || Task.isCancelled || isExpiring && writePause?.isRenewable == false
       switch facts.verdict(for: purpose) {
       case .refuse(let reason): throw FailoverRefusal(reason)
-      case .lagging where purpose == .forced && (!pausing || isExpiring): return pausedAt = nil
+      case .lagging where purpose == .forced && (!pausing || isExpiring): return
       case .lagging(let reason): if isLast { throw FailoverRefusal(reason) }
       case .start where !isExpiring: return
       case .start:
@@ -146,23 +148,33 @@ package struct SentinelHandover: Sendable {
 
   /// Also reads the offset again, because an earlier pause may have expired.
   mutating func pause() async throws(FailoverRefusal) {
-    let sentAt = now
+    var times =
+      writePause
+      ?? WritePause(wanted: pauseMilliseconds, downAfter: facts.downAfterMilliseconds, now: now)
+    let duration = times.renew(at: now)
     let own: ServerLink.Inspection
     do throws(ConnectionError) {
-      own = try await master.inspect(after: [["CLIENT", "PAUSE", "\(pauseMilliseconds)", "WRITE"]])
+      own = try await master.inspect(after: [["CLIENT", "PAUSE", "\(duration)", "WRITE"]])
     } catch {
       throw FailoverRefusal("\(master.address) does not answer (\(error.failure.reason))")
     }
     if case .error(let text) = own.replies[0] {
       throw FailoverRefusal("CLIENT PAUSE failed on \(master.address): \(text)")
     }
-    (facts.master, pausedAt) = (own.node, sentAt)
+    times.answered(at: now)
+    (facts.master, writePause) = (own.node, times)
     // Another handover has demoted it, and a paused replica would hold up that one's writes.
     if !own.node.identity.isMaster { _ = try? await master.ask([["CLIENT", "UNPAUSE"]]) }
   }
 
   /// The replicas come last, because a crash of the master shows in their links.
-  private mutating func readLeaderAndReplicas() async throws(FailoverRefusal) {
+  private mutating func readServers() async throws(FailoverRefusal) {
+    // Only its leader knows about another failover.
+    let polls = await answers(of: Array(otherSentinels.keys)) { [otherSentinels, site] in
+      try await otherSentinels[$0]?.poll(
+        site.masterName, timeoutMilliseconds: Self.recheckMilliseconds)
+    }
+    facts.otherSentinels = facts.otherSentinels.map { polls[$0.address] ?? $0 }
     do throws(ConnectionError) {
       facts.leader = try await leader.poll(site.masterName)
     } catch {
@@ -197,11 +209,13 @@ package struct SentinelHandover: Sendable {
 }
 
 extension ServerLink {
-  func poll(_ masterName: String) async throws(ConnectionError) -> SentinelPoll {
+  func poll(_ masterName: String, timeoutMilliseconds: Int64 = TopologyMonitor.askMilliseconds)
+    async throws(ConnectionError) -> SentinelPoll
+  {
     let commands = SentinelPoll.commands(masterName: masterName, withLists: true)
     let replies = try await ask(
       SentinelPoll.handshake + commands,
-      timeoutMilliseconds: TopologyMonitor.askMilliseconds)
+      timeoutMilliseconds: timeoutMilliseconds)
     return try SentinelPoll(address: address, replies: replies)
   }
 }

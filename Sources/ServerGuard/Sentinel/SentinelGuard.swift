@@ -93,6 +93,8 @@ struct SentinelGuard: GuardedTopology {
       var handover = try await SentinelHandover(site, purpose: .nodeStop)
       // The daemons' settings may be newer than the guard's, and stamps make this order harmless.
       handover.pausesFirst = mayOmitReplica || handover.hasStamps
+      // The guard cannot tell which replica the daemons avoid.
+      if mayOmitReplica { handover.facts.exemptNodes = Set(survey.replicas) }
       try await Task.sleep(until: start)
       try await handover.check()
       try await handover.start()

@@ -89,6 +89,19 @@ import Testing
     row("unavailable unavailable no no") { $0.leader.unannouncedCount = 1 }
     row("held held held held") { $0.exemptNodes = [replica] }
     row("no unavailable renewed no") { ($0.exemptNodes, $0.mayDemote) = ([replica], false) }
+    row("no unavailable no no") { ($0.exemptNodes, $0.mayPause) = ([replica], false) }
+  }
+
+  @Test(arguments: [Int64(500), 1000, 3000, 5000, 30_000], [Int64(300), 3000])
+  func noPauseOutlastsTheSentinelsTimeout(downAfter: Int64, wanted: Int64) {
+    var pause = WritePause(wanted: wanted, downAfter: downAfter, now: 0)
+    for now in stride(from: 0, to: 2 * downAfter, by: 7)
+    where pause.isExpiring(at: now) && pause.isRenewable {
+      let end = now + pause.renew(at: now)
+      pause.answered(at: now)
+      #expect(pause.requestDeadline < end && end < downAfter && end - now <= wanted)
+    }
+    #expect(!pause.isRenewable)
   }
 
   @Test func theLeaderIsTheLowestAbleSentinelOnAnotherHost() {
