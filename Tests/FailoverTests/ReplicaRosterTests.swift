@@ -42,16 +42,20 @@ import Testing
 
   @Test func aSlowReplicaIsLeftOutOnlyForAHealthyOneThatSentinelPrefers() {
     func isLeftOut(
-      slow: Set<NodeAddress>, priority: Int = 100, _ offsets: [NodeAddress: UInt64?]
+      slow: Set<NodeAddress>, priority: Int = 100, hasPacketLoss: Bool = false,
+      _ offsets: [NodeAddress: UInt64?]
     ) -> Bool {
       var driver = driver([
         ReplicaRecord(address: b, offset: 5),
         ReplicaRecord(address: c, priority: priority, offset: 5),
       ])
-      driver.send(speeds: NodeSpeeds(slow: slow))
+      var speeds = NodeSpeeds(slow: slow)
+      speeds.hasPacketLoss = hasPacketLoss
+      driver.send(speeds: speeds)
       return inSync(driver, offsets)?.missing.contains { $0.name == "\(c)" } == false
     }
     #expect(isLeftOut(slow: [c], [b: 10, c: 9]))
+    #expect(!isLeftOut(slow: [c], hasPacketLoss: true, [b: 10, c: 9]))
     #expect(!isLeftOut(slow: [], [b: 10, c: 9]))
     #expect(!isLeftOut(slow: [b, c], [b: 10, c: 9]))
     #expect(!isLeftOut(slow: [c], [b: 9, c: 9]))

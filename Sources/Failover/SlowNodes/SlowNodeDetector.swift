@@ -24,6 +24,7 @@ package struct SlowNodeDetector: Sendable {
   private var markedAt: [NodeAddress: Int64] = [:]
   /// A suspicion outlasts the master, because it matters in the failover that follows.
   private var suspectedAt: [NodeAddress: Int64] = [:]
+  private var lostPacketAt = Int64.min / 2
   /// The nodes whose shards need frequent samples for a verdict.
   private var investigated: Set<NodeAddress> = []
 
@@ -54,6 +55,8 @@ package struct SlowNodeDetector: Sendable {
   }
 
   package mutating func answered(_ node: NodeAddress, _ sample: NodeSample, at now: Int64) {
+    if sample.wasRetransmitted { lostPacketAt = now }
+    speeds.hasPacketLoss = now - lostPacketAt < Self.markMilliseconds
     let others = answeringPeers(of: node, now)
     nodes[node]?.answered(sample, peers: others, at: now)
     for member in [node] + (peers[node] ?? []) { judge(member, now) }

@@ -111,6 +111,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
         slow_replicas.throttled, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))}
     if not plain.is_cluster:
         sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
+        yield "lossy leader", Case(slow_replicas.lossy_leader, sick["slow replica"].setup)
     for name, case in sick.items():
         yield name, case
         yield f"control, {name} without avoidance", replace(

@@ -3,12 +3,13 @@
 import time
 
 from apps import CALM_SECONDS, App, clients_of, start_apps, stop_and_check, wait_for_writes
-from host_checks import expect
+from host_checks import LAST_WRITE_SECONDS, expect
 from hostlab import oracle
 from hostlab.lab import MASTER_HOST, HostLab
 from hostlab.oracle import Symptoms
 from hostlab.server import Server
 
+import topology
 from process_lab import poll
 
 AWAITED = "writes wait for the sick replica"
@@ -47,6 +48,31 @@ def throttled(lab: HostLab, settings: list[str]) -> Symptoms:
         lab.first_master.kill()
         wait_for_writes(apps, CALM_SECONDS)
     return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=began)
+
+
+def lossy_leader(lab: HostLab, settings: list[str]) -> Symptoms:
+    """The sentinel on a lossy host leads the failover and misses the healthy replica, so it promotes the lossy one."""
+    apps, (_, lossy, healthy) = start_apps(lab, settings, interval=0.05), lab.shards[0]
+    for sentinel in lab.seeds:
+        if sentinel.host != lossy.host:
+            sentinel.ask("SENTINEL", "SET", topology.MASTER_NAME, "quorum", len(lab.seeds))
+    began = time.monotonic()
+    lab.network.drop_packets(10, f"ip daddr {lossy.host}")
+    _wait_until_named(apps[0], lossy)
+    lab.network.end_drops()
+    wait_for_writes(apps, 2 * CALM_SECONDS)
+    # A sentinel that recorded the lag would take the replica out of the in-sync set.
+    lab.set_sentinel_polling(info_milliseconds=INFO_MILLISECONDS)
+    lab.network.cut([lossy.host], [MASTER_HOST])
+    apps[0].write_in_background().join(LAST_WRITE_SECONDS)
+    lab.isolate(MASTER_HOST)
+    lab.network.drop_packets(100, f"ip saddr {lossy.host} tcp dport {healthy.port}")
+    poll("the lossy replica's promotion", lambda: lossy.ask("ROLE")[0] == b"master", 0.05)
+    lab.network.end_drops()
+    lab.set_sentinel_polling()
+    wait_for_writes(apps, CALM_SECONDS)
+    # Writes may time out during the healthy replica's full resync, so only the data is judged.
+    return oracle.symptoms(stop_and_check(lab, apps), [], crashes=1, since=began)
 
 
 def cut_from_master(lab: HostLab, settings: list[str]) -> Symptoms:

@@ -30,6 +30,7 @@ add chain ip router transit { type filter hook forward priority filter; }
 add rule ip router transit ip saddr . ip daddr @blocked drop
 add rule ip router transit ip daddr . ip saddr @blocked drop
 add rule ip router transit ip saddr . ip daddr @one_way drop
+add chain ip router lossy { type filter hook forward priority filter; }
 """
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -119,10 +120,13 @@ class Network:
         """Ends all cuts."""
         _nft("flush set ip router blocked\nflush set ip router one_way")
 
-    def drop_packets(self, percent: int) -> None:
-        """Drops this share of the packets between hosts, in each direction."""
+    def drop_packets(self, percent: int, match: str = "") -> None:
+        """Drops this share of the packets between hosts, or of those that the nftables expression matches."""
         # A delayed packet passes the router twice.
-        _nft(f'add rule ip router transit iifname != "detour" numgen random mod 100 < {percent} drop')
+        _nft(f'add rule ip router lossy iifname != "detour" {match} numgen random mod 100 <= {percent - 1} drop')
+
+    def end_drops(self) -> None:
+        _nft("flush chain ip router lossy")
 
     def divert(self) -> int:
         """Routes all packets between hosts to a TUN device. Returns its descriptor, which forwarder.py must serve."""
