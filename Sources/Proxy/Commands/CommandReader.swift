@@ -148,16 +148,16 @@ final class CommandReader {
 
   /// Passes each command that has unsent bytes to `body`, until that returns false.
   ///
-  /// - Parameter takesEntry: Returns true if it has handled a whole unsent entry without parsing.
+  /// - Parameter handlesEntry: Returns true if it has handled a whole unsent entry without parsing.
   func forEachUnsent(
-    _ queue: InFlightQueue, takesEntry: (InFlightEntry, _ number: UInt64) -> Bool,
+    _ queue: InFlightQueue, handlesEntry: (InFlightEntry, _ number: UInt64) -> Bool,
     command body: (InFlightEntry, _ number: UInt64, _ unsentBytes: Int, RequestArguments) -> Bool
   ) {
     var (next, continues) = (queue.firstUnsent, true)
     while continues, next.index < queue.entries.count {
       let (entry, offset) = (queue.entries[next.index], next.offset)
       (next.index, next.offset) = (next.index + 1, offset + entry.byteCount)
-      if offset >= queue.sentOffset, takesEntry(entry, next.number) {
+      if offset >= queue.sentOffset, handlesEntry(entry, next.number) {
         next.number += UInt64(entry.count)
         continue
       }

@@ -37,6 +37,19 @@ import Testing
     #expect(shard.send(command, for: 30).count == 1)
   }
 
+  @Test(arguments: [false, true], [false, true])
+  func oneReplicaIsTrustedOnlyUntilTheOtherReturns(isCluster: Bool, isDistant: Bool) {
+    let shard = shard(isCluster: isCluster)
+    shard.lags = [1: 0]
+    _ = shard.run(for: 1500)
+    #expect(shard.send("SET a 1", for: 3100) == ["+OK"])
+    shard.lags[2] = isDistant ? 120 : 0
+    for _ in 0..<10 { #expect(shard.send("SET a 1", for: 100) == ["+OK"]) }
+    shard.lags = [1: 0]
+    _ = shard.run(for: 1500)
+    #expect(shard.send("SET a 1", for: 1500) == [])
+  }
+
   @Test(arguments: [false, true]) func aDistantReplicaNeedsNoVoters(isCluster: Bool) {
     let shard = shard(isCluster: isCluster)
     shard.lags[2] = 120

@@ -5,7 +5,7 @@
 /// A worker asks for this if no replica renews its write lease. Votes are counted only on request,
 /// so that routine polls publish no views.
 struct VoterConfirmation {
-  /// At first, only its leader knows about a failover. A majority that this host was cut off from
+  /// At first, only a failover's leader knows about it. A majority that this host was cut off from
   /// therefore counts only once the leader has had time to inform it.
   private enum Contact: Equatable {
     /// Becomes `lost` when the majority stops answering.
@@ -26,7 +26,8 @@ struct VoterConfirmation {
   private static let abandonedMilliseconds: Int64 = 1000
 
   private var contact = Contact.steady
-  private var wasInContact = false
+  private var wasCutOff = true
+  private var wasOverdue = false
   private var generation: UInt64 = 0
   private var confirmedAt = Int64.min
   private var askedAt = Int64.min / 2
@@ -74,15 +75,19 @@ struct VoterConfirmation {
   private mutating func followContact(_ view: MasterView, at now: Int64) {
     // The failover that the voters could have missed has now been followed.
     if view.generation != generation {
-      (generation, contact, wasInContact, requests) = (view.generation, .steady, false, nil)
+      (generation, contact, wasCutOff, requests) = (view.generation, .steady, true, nil)
     }
-    let isInContact = !view.mayBeCutOff && !isOverdue
-    if wasInContact, !isInContact { contact = .lost }
-    if isInContact, contact == .lost { contact = .regained(at: now) }
-    wasInContact = isInContact
+    // Waiting for the announcement makes a request overdue too.
+    let isWaiting =
+      if case .regained(let time) = contact { now - time < Self.announcementMilliseconds } else {
+        false
+      }
+    if view.mayBeCutOff && !wasCutOff || isOverdue && !wasOverdue && !isWaiting { contact = .lost }
+    if !view.mayBeCutOff, !isOverdue, contact == .lost { contact = .regained(at: now) }
+    (wasCutOff, wasOverdue) = (view.mayBeCutOff, isOverdue)
   }
 
-  /// Whether these voters would know about a failover. All of them together include its leader.
+  /// Whether these voters would know about a failover. All voters together include the leader.
   private func isInformed(_ askedAt: [Int64], majority: Int) -> Bool {
     guard case .regained(let time) = contact else { return true }
     return askedAt.count { $0 >= time } >= 2 * majority - 1

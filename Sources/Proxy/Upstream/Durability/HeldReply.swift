@@ -4,7 +4,7 @@ import RESP
 
 /// A reply that is withheld from its client, because the write could still be lost.
 ///
-/// It is a class, because each round visits it several times, and a copy retains six references.
+/// This is a class because a copy retains six references, and each round would make several.
 final class HeldReply {
   let due: DueReply
   var facts: ReplyFacts

@@ -6,9 +6,9 @@ import Failover
 /// An acknowledgement proves only that its own replica was not promoted. One replica therefore
 /// extends a running lease, but a lease that has lapsed needs the whole in-sync set or the voters.
 struct ReplicaRenewal {
-  /// Whether a part of the replicas may restart the lease while the voters stay silent.
+  /// Whether a subset of the replicas may restart the lease while the voters stay silent.
   private enum Trust: Equatable {
-    /// Becomes `probation` when only a part of them confirms a lapsed lease.
+    /// Becomes `probation` when only a subset of them confirms a lapsed lease.
     case none
     /// Becomes `granted` if they keep confirming, and starts again after an interruption.
     case probation(since: Instant, last: Instant)
@@ -32,16 +32,18 @@ struct ReplicaRenewal {
   private var rejectedAt: Instant?
   /// The count for the next `WAIT`. It grows if the wrong replicas satisfy the last one.
   private var nextCount = 1
-  /// The oldest rounds that no replica, and not the whole set, has confirmed. A slow replica
-  /// reaches their offsets during a later one.
+  /// The oldest round that no replica has confirmed, and the oldest that some replica has not. A
+  /// slow replica reaches their offsets during a later round.
   private var pending: (any: Round?, all: Round?)
+
+  var trustsSubset: Bool { trust == .granted }
 
   func wasJustRejected(at now: Instant) -> Bool {
     now.isWithin(Self.pauseAfterRejection, of: rejectedAt)
   }
 
   func wantedCount(_ view: MasterView, hasLapsed: Bool) -> Int {
-    guard hasLapsed, trust != .granted else { return nextCount }
+    guard hasLapsed, !trustsSubset else { return nextCount }
     return max(nextCount, view.availableReplicaCount ?? 0)
   }
 
@@ -58,13 +60,14 @@ struct ReplicaRenewal {
     let byAny = confirmationByAny(answer, askedAt: askedAt, view)
     if now - (failingSince ?? askedAt) >= leaseLength { trust = .none }
     failingSince = byAny == nil ? failingSince ?? askedAt : nil
-    if !hasLapsed { pending.all = nil }
-    guard hasLapsed || needsVoters else { return byAny }
+    if !hasLapsed, !trustsSubset { pending.all = nil }
+    guard hasLapsed || needsVoters || trustsSubset else { return byAny }
     let byAll = confirmationByAll(answer, askedAt: askedAt, view)
-    if byAll == askedAt { (trust, needsVoters) = (.none, false) }
+    if byAll == askedAt { needsVoters = false }
+    if now.isWithin(leaseLength, of: byAll) { trust = .none }
     guard hasLapsed else { return byAny }
     if byAny != nil, byAll == nil { continueProbation(gapMax: leaseLength, at: now) }
-    if trust == .granted { return byAny }
+    if trustsSubset { return byAny }
     if byAll != askedAt { nextCount = Self.count(after: answer) }
     return byAll
   }

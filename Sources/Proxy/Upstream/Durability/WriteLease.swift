@@ -126,7 +126,7 @@ struct WriteLease {
   /// Whether the next round must read the replicas' offsets, because their count will not do.
   func needsIdentities(_ view: MasterView, at now: Instant) -> Bool {
     term.isRenewalDue(at: now) && (view.hasUnpromotableReplica || replicas.hasRoundFailed)
-      || !term.covers(now) && view.availableReplicaCount != nil
+      || (!term.covers(now) || replicas.trustsSubset) && view.availableReplicaCount != nil
   }
 
   /// Applies any round, whatever it was started for. `answer` is nil if Redis rejected it.

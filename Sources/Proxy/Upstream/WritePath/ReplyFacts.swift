@@ -69,7 +69,7 @@ struct ReplyFacts {
     let expected =
       replicas == .inSync
       ? replication.inSyncCount : purpose == .confirmation ? replication.expectedCount : 0
-    // A slow replica may have answered first, and one more would then mean waiting for it again.
+    // A slow replica may have answered first. Raising the count would then wait for it again.
     let spared = progress.roundCount == 1 ? replication.slowCount : 0
     // If the wrong replicas satisfied the last `WAIT`, the next one must wait for more.
     return max(needed, expected, min(progress.reachedCount, Int(Int32.max)) + 1 - spared)
