@@ -92,6 +92,7 @@ package enum Feature: Sendable, CaseIterable {
     case (.slowNodes, .sentinel):
       return [Self.fastFailover, .repointing].flatMap { $0.permissions(in: kind) } + [
         .clientPause, .clientUnpause, turn,
+        Permission("SENTINEL SET", ["no such master", "quorum", "0"], isForSentinels: true),
       ]
     case (.hostLoss, _):
       return [

@@ -48,7 +48,7 @@ extension Doctor {
       case .fastFailover: ("fast-failover-denied", "A crash waits for the servers' timeout.")
       case .repointing: ("repoint-denied", "Replicas wait for Sentinel to reconfigure them.")
       case .hostLoss: ("host-loss-denied", "A lost host waits for the servers' timeout.")
-      case .slowNodes: ("slow-nodes-denied", "A slow master is not replaced.")
+      case .slowNodes: ("slow-nodes-denied", "A slow node can keep delaying writes.")
       case .durability: ("durability-denied", "No write can be confirmed.")
       case .exactlyOnce: ("exactly-once-denied", "Writes in flight can return UNCERTAIN.")
       }

@@ -73,6 +73,9 @@ public struct MasterRecord: Hashable, Sendable {
   /// How long ago the sentinel read the master's `INFO`, in milliseconds.
   package var infoAgeMilliseconds: Int64?
 
+  /// See ``VoteOnlySentinel``. ``quorum`` is then the value to restore.
+  package var isVoteOnly = false
+
   /// The upper limit for counts of sentinels.
   public static let countMax = 10_000
   /// The upper limit for durations: one day.

@@ -98,6 +98,8 @@ public struct TrackerStatus: Sendable, Equatable {
     public var isForgotten: Bool
     /// Whether it monitors another deployment with the same master name.
     public var isStranger: Bool
+    /// See ``VoteOnlySentinel``.
+    package var isVoteOnly = false
 
     /// What a sentinel thinks of a master.
     public enum Opinion: String, Sendable, Equatable {

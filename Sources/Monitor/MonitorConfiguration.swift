@@ -94,6 +94,8 @@ package struct MonitorConfiguration: Sendable {
   package var avoidsSlowNodes = false
   /// Called on the monitor's loop when a node becomes slow or recovers. Must not block.
   package var onSlowNode: @Sendable (NodeAddress, _ isSlow: Bool) -> Void = { _, _ in }
+  /// Called when this host has restricted a sentinel to voting, or restored it. Must not block.
+  package var onVoteOnly: @Sendable (NodeAddress, _ isVoteOnly: Bool) -> Void = { _, _ in }
   /// How many commands apps have sent. An idle host pings the masters less often.
   package var commandCount: @Sendable () -> UInt64 = { 0 }
   /// Whether writes wait until the sentinels have confirmed a promotion.

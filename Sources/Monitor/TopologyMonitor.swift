@@ -79,7 +79,9 @@ package final class TopologyMonitor: Sendable {
       clock.arm(milliseconds: 0)
       var loop = initial
       let placements = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+      let restrictions = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
       tasks.addTask { await self.placeMasters(at: placements.stream) }
+      tasks.addTask { await self.restrictLossySentinel(at: restrictions.stream) }
       var notifiedAt = Int64.min / 2
       for await _ in inbox.signals {
         if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stalled(&tasks) }
@@ -98,6 +100,7 @@ package final class TopologyMonitor: Sendable {
           sampler.watch(loop.views, &tasks)
           turnContinuation.yield()
           placements.continuation.yield()
+          restrictions.continuation.yield()
         }
       }
       turnContinuation.finish()

@@ -19,6 +19,15 @@ extension TrackerStatus {
 }
 
 extension JournalEvent {
+  package init(sentinel: NodeAddress, isVoteOnly: Bool) {
+    self.init(
+      .nodeSpeedChanged,
+      isVoteOnly
+        ? "raised the quorum of sentinel \(sentinel), whose host loses packets, so that it only votes"
+        : "restored the quorum of sentinel \(sentinel)",
+      priority: .notice, fields: [("HOLDFAST_SENTINEL", "\(sentinel)")])
+  }
+
   package init(node: NodeAddress, isSlow: Bool) {
     self.init(
       .nodeSpeedChanged,

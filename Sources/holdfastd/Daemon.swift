@@ -71,6 +71,7 @@ struct Daemon {
     watched.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     watched.avoidsSlowNodes = settings.avoidsSlowNodes
     watched.onSlowNode = { events.post(JournalEvent(node: $0, isSlow: $1)) }
+    watched.onVoteOnly = { events.post(JournalEvent(sentinel: $0, isVoteOnly: $1)) }
     watched.commandCount = { gateway.recentCommandCount }
     watched.areWritesReplicated = { [live] in live.current.durability.mode == .replicated }
     watched.onRepointed = { events.post(JournalEvent($0)) }

@@ -50,7 +50,7 @@ import Testing
         ReplicaRecord(address: c, priority: priority, offset: 5),
       ])
       var speeds = NodeSpeeds(slow: slow)
-      speeds.hasPacketLoss = hasPacketLoss
+      speeds.lossy = hasPacketLoss ? slow : []
       driver.send(speeds: speeds)
       return inSync(driver, offsets)?.missing.contains { $0.name == "\(c)" } == false
     }

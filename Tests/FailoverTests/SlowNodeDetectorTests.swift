@@ -95,7 +95,7 @@ struct SlowNodeDetectorTests {
       for _ in 0..<3 {
         shard.run([node: fault], milliseconds: 25_000)
         #expect(shard.detector.speeds.slow == sick, "seed \(seed)")
-        #expect(shard.detector.speeds.hasPacketLoss != [.throttle, .stutter].contains(fault))
+        #expect(shard.detector.speeds.lossy.isEmpty == [.throttle, .stutter].contains(fault))
       }
       #expect(
         shard.detector.speeds.prompt == Set(Shard.addresses).subtracting(sick), "seed \(seed)")

@@ -68,6 +68,7 @@ package struct ReplicaRoster: Sendable, Equatable {
     var members: [Member]
     /// Replicas with `replica-announced no` that are not among the members.
     var unidentifiedCount: Int
+    var isVoteOnly = false
   }
 
   private typealias Missing = ReplicaCoverage.Missing
@@ -157,6 +158,10 @@ package struct ReplicaRoster: Sendable, Equatable {
   ) -> ReplicaCoverage {
     var (all, lists) = (ReplicaCoverage(), lists)
     if exemption == .outOfSync, case .outdated(let others) = evidence { lists += others }
+    // On its lossy host, that sentinel often marks the healthy replica as down.
+    if exemption == .outOfSync, !slow.isEmpty, !lists.allSatisfy(\.isVoteOnly) {
+      lists.removeAll(where: \.isVoteOnly)
+    }
     for list in lists {
       let own = coverage(in: list, offset, connected, exemption)
       all.holderCount = max(all.holderCount, own.holderCount)

@@ -10,8 +10,8 @@ package struct NodeSpeeds: Sendable, Equatable {
   package var stalled: Set<NodeAddress>
   /// The nodes that were recently close to being slow or stalled. Another host may avoid them.
   package var suspected: Set<NodeAddress>
-  /// Whether a query has lost packets in the last 30 seconds.
-  package var hasPacketLoss = false
+  /// The nodes whose queries have lost packets in the last 30 seconds.
+  package var lossy: Set<NodeAddress> = []
 
   package init(
     slow: Set<NodeAddress> = [], prompt: Set<NodeAddress> = [], stalled: Set<NodeAddress> = [],
@@ -22,10 +22,6 @@ package struct NodeSpeeds: Sendable, Equatable {
 
   /// The replicas that this host's writes need not wait for, if a healthy one has them.
   var avoided: Set<NodeAddress> { slow.union(stalled) }
-
-  /// The same with Sentinel. A sentinel on a lossy host may lead the next failover, and it passes
-  /// over the healthy replica if one reply to `INFO` is late (`sentinel.c`, `sentinelSelectSlave`).
-  var avoidedWithSentinel: Set<NodeAddress> { hasPacketLoss ? [] : avoided }
 
   /// The replicas that some host's writes may not have waited for.
   package var possiblyAvoided: Set<NodeAddress> { avoided.union(suspected) }

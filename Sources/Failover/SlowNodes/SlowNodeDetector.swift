@@ -24,7 +24,7 @@ package struct SlowNodeDetector: Sendable {
   private var markedAt: [NodeAddress: Int64] = [:]
   /// A suspicion outlasts the master, because it matters in the failover that follows.
   private var suspectedAt: [NodeAddress: Int64] = [:]
-  private var lostPacketAt = Int64.min / 2
+  private var lostPacketAt: [NodeAddress: Int64] = [:]
   /// The nodes whose shards need frequent samples for a verdict.
   private var investigated: Set<NodeAddress> = []
 
@@ -32,7 +32,8 @@ package struct SlowNodeDetector: Sendable {
 
   /// Sets the nodes of each shard, and ends the marks that have expired.
   package mutating func watch(_ shards: [Set<NodeAddress>], at now: Int64) {
-    let previous = Set(nodes.keys).union(markedAt.keys).union(suspectedAt.keys)
+    let previous = Set(nodes.keys).union(markedAt.keys).union(suspectedAt.keys).union(
+      lostPacketAt.keys)
     peers = [:]
     for shard in shards {
       for node in shard { peers[node] = shard.filter { $0 != node }.sorted { "\($0)" < "\($1)" } }
@@ -55,8 +56,7 @@ package struct SlowNodeDetector: Sendable {
   }
 
   package mutating func answered(_ node: NodeAddress, _ sample: NodeSample, at now: Int64) {
-    if sample.wasRetransmitted { lostPacketAt = now }
-    speeds.hasPacketLoss = now - lostPacketAt < Self.markMilliseconds
+    if sample.wasRetransmitted { lostPacketAt[node] = now }
     let others = answeringPeers(of: node, now)
     nodes[node]?.answered(sample, peers: others, at: now)
     for member in [node] + (peers[node] ?? []) { judge(member, now) }
@@ -93,6 +93,10 @@ package struct SlowNodeDetector: Sendable {
     }
     if let at = suspectedAt[address], now - at >= NodeDelays.window { suspectedAt[address] = nil }
     speeds.suspected.include(address, if: suspectedAt[address] != nil)
+    if let at = lostPacketAt[address], now - at >= Self.markMilliseconds {
+      lostPacketAt[address] = nil
+    }
+    speeds.lossy.include(address, if: lostPacketAt[address] != nil)
     speeds.stalled.include(address, if: node.currentLag >= Self.stalledMilliseconds)
     let silence = now - (node.askedAt ?? now)
     speeds.prompt.include(

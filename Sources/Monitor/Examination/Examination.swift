@@ -192,6 +192,10 @@ extension TopologyMonitor {
       for (key, value) in replies[1].dictionary ?? [:] { report.settings[key] = value.text }
       if case .error(let text) = replies[1] { report.settingsRefusal = text }
       if case .error(let text) = replies[2] { report.quorumRefusal = text }
+      // Without the setting, no daemon would restore the quorum.
+      if configuration.avoidsSlowNodes, let record = MasterRecord(replies[1]), record.isVoteOnly {
+        (report.settings["quorum"], report.quorumRefusal) = ("\(record.quorum)", nil)
+      }
       // A server that does not monitor the master has its own finding.
       guard report.settingsRefusal == nil else { return report }
       let user = configuration.sentinelCredentials()?.username ?? "default"

@@ -200,7 +200,8 @@ enum Templates {
     #sentinel auth-pass mymaster CHANGE-ME
 
     # Use the same credentials on every sentinel. The user holdfast (sentinel.username, sentinel.passwordFile) is
-    # read-only, except for +sentinel|failover, which fast failover, `holdfast switchover` and `holdfast drill` need.
+    # read-only, except for +sentinel|failover, which fast failover, `holdfast switchover` and `holdfast drill` need,
+    # and +sentinel|set, which failover.avoidSlowNodes needs.
     #requirepass CHANGE-ME-TOO
     #user holdfast on >CHANGE-ME-AS-WELL \(Doctor.sentinelRules(for: Feature.allCases))
 

@@ -111,7 +111,8 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
         slow_replicas.throttled, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))}
     if not plain.is_cluster:
         sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
-        yield "lossy leader", Case(slow_replicas.lossy_leader, sick["slow replica"].setup)
+        for name, lossy in ("leader", slow_replicas.lossy_leader), ("voter", slow_replicas.lossy_voter):
+            yield f"lossy {name}", Case(lossy, replace(sick["slow replica"].setup, uses_acls=True))
     for name, case in sick.items():
         yield name, case
         yield f"control, {name} without avoidance", replace(
@@ -148,6 +149,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
 CASES = {f"{mode}: {name}": case for mode in ("sentinel", "cluster") for name, case in _cases(mode)}
 # The full tier's selection: each kind of event and control on at least one topology. The slowest come first.
 QUICK = (
+    "sentinel: lossy voter",
     "sentinel: rolling reboot",
     "sentinel: guarded clean restart, TLS and ACLs",
     "cluster: guarded crash and restart, busy disk",
@@ -158,6 +160,7 @@ QUICK = (
     "sentinel: partition, asynchronous",
     "cluster: partition, asynchronous",
     "cluster: partition",
+    "sentinel: lossy leader",
     "cluster: slow replica",
     "sentinel: slow replica",
     "cluster: handover, spread",

@@ -51,9 +51,10 @@ def throttled(lab: HostLab, settings: list[str]) -> Symptoms:
 
 
 def lossy_leader(lab: HostLab, settings: list[str]) -> Symptoms:
-    """The sentinel on a lossy host leads the failover and misses the healthy replica, so it promotes the lossy one."""
+    """A lossy sentinel that cannot be restricted leads, misses the healthy replica, and promotes the lossy one."""
     apps, (_, lossy, healthy) = start_apps(lab, settings, interval=0.05), lab.shards[0]
     for sentinel in lab.seeds:
+        sentinel.ask("ACL", "SETUSER", "holdfast", "-sentinel|set")
         if sentinel.host != lossy.host:
             sentinel.ask("SENTINEL", "SET", topology.MASTER_NAME, "quorum", len(lab.seeds))
     began = time.monotonic()
@@ -73,6 +74,35 @@ def lossy_leader(lab: HostLab, settings: list[str]) -> Symptoms:
     wait_for_writes(apps, CALM_SECONDS)
     # Writes may time out during the healthy replica's full resync, so only the data is judged.
     return oracle.symptoms(stop_and_check(lab, apps), [], crashes=1, since=began)
+
+
+def lossy_voter(lab: HostLab, settings: list[str]) -> Symptoms:
+    """The lossy sentinel only votes, so writes can skip its replica. It gets its quorum back when its host recovers."""
+    apps, (_, lossy, healthy) = start_apps(lab, settings, settings, interval=0.1), lab.shards[0]
+    sentinel, = (each for each in lab.seeds if each.host == lossy.host)
+
+    def quorum() -> int:
+        fields = sentinel.ask("SENTINEL", "MASTER", topology.MASTER_NAME)
+        return int(fields[fields.index(b"quorum") + 1])
+
+    began, configured = time.monotonic(), quorum()
+    lab.network.drop_packets(10, f"ip daddr {lossy.host}")
+    _wait_until_named(apps[0], lossy)
+    poll("a quorum that the sentinel cannot reach", lambda: quorum() > len(lab.seeds), 0.2)
+    lab.network.end_drops()
+    wait_for_writes(apps, 2 * CALM_SECONDS)
+    expect("quorum" not in str(apps[0].call("HOLDFAST.DOCTOR")), "doctor objects to the raised quorum")
+    lab.set_sentinel_polling(info_milliseconds=INFO_MILLISECONDS)
+    lab.network.drop_packets(100, f"ip saddr {MASTER_HOST} ip daddr {lossy.host}")
+    if not _is_acknowledged_without(lossy, lab, apps[0]):
+        return {AWAITED: lossy.name}
+    lab.isolate(MASTER_HOST)
+    lab.network.drop_packets(100, f"ip saddr {lossy.host} tcp dport {healthy.port}")
+    poll("the healthy replica's promotion", lambda: healthy.ask("ROLE")[0] == b"master", 0.05)
+    lab.network.end_drops()
+    lab.set_sentinel_polling()
+    poll("the configured quorum", lambda: quorum() == configured, 0.5, 120)
+    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=began)
 
 
 def cut_from_master(lab: HostLab, settings: list[str]) -> Symptoms:

@@ -160,6 +160,8 @@ struct ReplicaLists {
         isUnreachable: replica.flags.contains(.disconnected) && replica.runID != nil,
         isLinked: replica.isLinkedToMaster, offset: replica.offset)
     }
-    return ReplicaRoster.List(members: members, unidentifiedCount: list.unidentifiedCount)
+    return ReplicaRoster.List(
+      members: members, unidentifiedCount: list.unidentifiedCount,
+      isVoteOnly: list.sentinel.isVoteOnly)
   }
 }

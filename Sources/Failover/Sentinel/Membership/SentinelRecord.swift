@@ -35,6 +35,8 @@ struct SentinelRecord {
 
   private(set) var knowsMaster = true
   private(set) var report: SentinelReport?
+  /// Sentinel saves its quorum, so this still holds while it is unreachable.
+  private(set) var isVoteOnly = false
   /// Its name for the master when it last led no failover, with the run id and epoch at that time.
   private(set) var masterName: (address: NodeAddress, runID: String, epoch: UInt64)?
   /// Until when it is in TILT mode. It decides nothing then, and a failover that it leads pauses.
@@ -101,6 +103,7 @@ struct SentinelRecord {
       tiltedUntil = isTilted ? max(tiltedUntil, input.now + Self.tiltMilliseconds) : .min
     }
     updateReport(from: poll, isLeaderIdle: isLeaderIdle, input, &effects)
+    isVoteOnly = poll.record?.isVoteOnly == true
     if poll.replicas != nil { replicasMaster = report?.master }
     return true
   }

@@ -142,6 +142,9 @@ extension TrackerStatus {
       sentinelsKnown: max(set.knownIDs.count, set.reachableIDs.count + neverAnswered),
       replicas: lists.ofMaster ?? [], failoversHastened: fastFailovers,
       isMaintained: input.nodes.isAnyInMaintenance)
+    for (index, record) in set.records.enumerated() {
+      sentinels[index].isVoteOnly = record.isVoteOnly
+    }
     areReplicasKnown = lists.ofMaster != nil
     sentinelsNeeded = set.neededCount(votes)
     downAfterMilliseconds = set.reachable.filter { !set.isForeign($0) }

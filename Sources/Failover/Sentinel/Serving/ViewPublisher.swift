@@ -65,7 +65,7 @@ struct ViewPublisher {
     settledOffset.observe(input.generation?.lastIdentity.offset, at: input.now)
     next.roster = replicas.roster
     next.roster?.markLost(input.lostReplicas)
-    next.roster?.slow = input.speeds.avoidedWithSentinel
+    next.roster?.slow = input.avoidedReplicas
     next.roster?.detached = input.detachedReplicas
     if let roster = next.roster, let master = input.generation?.lastIdentity {
       next.availableReplicaCount = min(roster.availableCount, master.replicaCount)

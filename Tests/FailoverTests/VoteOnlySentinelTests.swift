@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import TestSupport
+import Testing
+
+/// The rule: daemons that disagree leave at most one sentinel restricted, and none after recovery.
+struct VoteOnlySentinelTests {
+  private struct Site {
+    var sentinels = (0..<3).map {
+      TrackerStatus.Sentinel(
+        address: NodeAddress(host: "h\($0)", port: 2), id: "\($0)", isReachable: true, master: nil,
+        configEpoch: 1)
+    }
+    var daemons = Array(repeating: VoteOnlySentinel(), count: 4)
+    var now: Int64 = 0
+    var restricted: [Int] { sentinels.indices.filter { sentinels[$0].isVoteOnly } }
+
+    /// Each daemon blames one host or none. All decide before any of them acts.
+    mutating func run(blaming hosts: [Int?], seconds: Int) {
+      for _ in 0..<seconds {
+        now += 1000
+        let seen = sentinels
+        for (daemon, host) in hosts.enumerated() {
+          var speeds = NodeSpeeds(slow: host.map { [NodeAddress(host: "h\($0)", port: 1)] } ?? [])
+          speeds.lossy = speeds.slow
+          guard case .set(let address, let isOn) = daemons[daemon].decide(seen, speeds, now: now),
+            let index = sentinels.firstIndex(where: { $0.address == address })
+          else { continue }
+          sentinels[index].isVoteOnly = isOn
+        }
+      }
+    }
+  }
+
+  @Test func daemonsConverge() {
+    for seed in TestRun.seeds(1...40, exploring: 1000) {
+      var (random, site) = (SeededGenerator(seed: seed), Site())
+      let hosts: [Int?] = (0..<4).map { _ in random.pick([nil, 0, 1, 2]) }
+      site.run(blaming: hosts, seconds: 3)
+      #expect(site.restricted.count == (hosts.contains { $0 != nil } ? 1 : 0), "seed \(seed)")
+      let sick = random.number(in: 0..<3)
+      site.run(blaming: [sick, sick, sick, sick], seconds: 60)
+      #expect(site.restricted == [sick], "seed \(seed)")
+      site.run(blaming: [nil], seconds: 10)
+      #expect(site.restricted == [sick], "seed \(seed)")
+      site.run(blaming: [nil], seconds: 10)
+      #expect(site.restricted == [], "seed \(seed)")
+    }
+  }
+
+  @Test func twoOtherSentinelsMustAnswer() {
+    var site = Site()
+    site.sentinels[1].isReachable = false
+    site.run(blaming: [0], seconds: 5)
+    #expect(site.restricted == [])
+  }
+}
