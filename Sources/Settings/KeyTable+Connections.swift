@@ -308,7 +308,7 @@ extension KeyTable {
       "On a cluster, switch shards over until the masters are spread evenly over the hosts, as "
         + "after a reboot.",
       details:
-        "An ACL user needs `+cluster|failover`. It has no effect without a cluster. See "
+        "An ACL user needs `+cluster|failover`. See "
         + "guides/switchover.md in the manual."
     ),
     Field(

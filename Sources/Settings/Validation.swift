@@ -25,6 +25,10 @@ extension Reader {
     checkHostLoss()
     checkSessionLease()
     checkSlowNodes()
+    if settings.spreadsMasters, !settings.cluster.isEnabled {
+      complain(
+        about: "failover.spreadMasters", "requires cluster.addresses; otherwise set it to false")
+    }
     checkAddressMap()
   }
 

@@ -71,7 +71,7 @@ extension ServerLayout {
   fileprivate var slowNodeRisk: Redundancy? {
     slowNodes.first.map {
       .atRisk(
-        reason: "after the loss of another host, writes would depend on the slow node \($0)",
+        reason: "\($0) is slow, so too few healthy nodes remain to lose one",
         advice: "Reduce its load, or repair its host.")
     }
   }

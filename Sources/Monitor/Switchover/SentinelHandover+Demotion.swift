@@ -63,9 +63,7 @@ extension SentinelHandover {
     _ = await answers(of: others) { [site] address -> [RESPValue]? in
       let replica = try await site.nodeLinks.open(address).inspect()
       let node = replica.node.identity
-      // It may already receive the new master's writes through the demoted one.
-      let isChained = node.replicationID == promoted.replicationID
-      guard !node.isMaster, isChained || Repointing.whyFullResync(of: node, from: promoted) == nil
+      guard !node.isMaster, Repointing.whyFullResync(of: node, from: promoted) == nil
       else { return nil }
       return try await replica.link.ask([command])
     }

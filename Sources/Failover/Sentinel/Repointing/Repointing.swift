@@ -40,6 +40,8 @@ package struct Repointing: Sendable, Equatable {
   /// A partial resync only appends to the replica's data. A full one replaces that data, which may
   /// be the best copy left (`replication.c`, `masterTryPartialResynchronization`).
   package static func whyFullResync(of node: NodeIdentity, from master: NodeIdentity) -> String? {
+    // It already receives the new master's writes, through the demoted one.
+    if !node.replicationID.isEmpty, node.replicationID == master.replicationID { return nil }
     guard let shared = master.sharedOffset(with: node) else {
       return "the new master has a different replication history"
     }
