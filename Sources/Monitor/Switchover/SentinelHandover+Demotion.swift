@@ -14,6 +14,20 @@ extension SentinelHandover {
   @discardableResult
   package mutating func finish(until deadline: ContinuousClock.Instant) async throws -> NodeAddress
   {
+    var chained: [ServerLink]?
+    do {
+      return try await awaitPromotion(until: deadline, &chained)
+    } catch {
+      let former = facts.leader.master ?? site.master
+      for replica in chained ?? [] { _ = try? await replica.ask([Self.replicaOf(former)]) }
+      throw error
+    }
+  }
+
+  /// - Parameter chained: The replicas to give back to the old master if no node is promoted.
+  private mutating func awaitPromotion(
+    until deadline: ContinuousClock.Instant, _ chained: inout [ServerLink]?
+  ) async throws -> NodeAddress {
     if !pausesFirst, freeze != .unavailable {
       try await Task.sleep(for: Self.fenceTime)
       try? await pause()
@@ -30,8 +44,10 @@ extension SentinelHandover {
       if let poll = try? await link.poll(site.masterName), let named = poll.master {
         let isSeen = named != facts.leader.master
         let selected = poll.replicas?.first { $0.flags.contains(.promoted) }?.address
+        if chained == nil, let selected { chained = await chainReplicas(to: selected) }
         // This cannot wait for the leader, because the pause may expire first.
         if !isFollowed, let node = isSeen ? named : selected { isFollowed = await follow(node) }
+        if isFollowed { chained = [] }
         if isSeen {
           if isFollowed, purpose != .nodeStop { try await completeDemotion() }
           return named
@@ -49,11 +65,35 @@ extension SentinelHandover {
       "sentinel \(link.address) has not promoted a replica in time", isFinal: true)
   }
 
+  /// A paused master still pings its replicas, which advances their offsets. Behind the selected
+  /// replica, the others cannot get ahead of it.
+  private func chainReplicas(to selected: NodeAddress) async -> [ServerLink] {
+    let timeout = Self.recheckMilliseconds
+    guard writePause != nil,
+      let source = try? await replicas[selected]?.inspect(timeoutMilliseconds: timeout).node
+        .identity,
+      source.isLinkedToMaster
+    else { return [] }
+    let others: [NodeAddress] = replicas.keys.filter { $0 != selected }
+    let links = await answers(of: others) { [replicas] address -> ServerLink? in
+      guard let replica = try await replicas[address]?.inspect(timeoutMilliseconds: timeout),
+        replica.node.identity.isLinkedToMaster, replica.node.identity.offset == source.offset
+      else { return nil }
+      _ = try await replica.link.ask([Self.replicaOf(selected)])
+      return replica.link
+    }
+    return Array(links.values)
+  }
+
+  private static func replicaOf(_ node: NodeAddress) -> [String] {
+    ["REPLICAOF", node.host, "\(node.port)"]
+  }
+
   /// Returns false if the selected replica is not a master yet.
   private func follow(_ selected: NodeAddress) async -> Bool {
     guard let promoted = try? await site.nodeLinks.reach(selected).node.identity, promoted.isMaster
     else { return false }
-    let command: [String] = ["REPLICAOF", selected.host, "\(selected.port)"]
+    let command: [String] = Self.replicaOf(selected)
     let others: [NodeAddress] = (facts.leader.replicas ?? []).filter {
       $0.address != selected && !$0.flags.contains(.subjectivelyDown)
     }.map(\.address)

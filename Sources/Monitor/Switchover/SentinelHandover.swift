@@ -33,8 +33,8 @@ package struct SentinelHandover: Sendable {
   package static let renewedPauseMilliseconds: Int64 = 300
   static let heldPauseMilliseconds: Int64 = 3000
   private static let catchUpMilliseconds: Int64 = 2000
-  /// A sentinel that is slower keeps its earlier report, instead of prolonging the pause.
-  private static let recheckMilliseconds: Int64 = 200
+  /// The timeout of the optional queries, which must not prolong the pause.
+  static let recheckMilliseconds: Int64 = 200
   static let pollInterval = Duration.milliseconds(10)
   /// Redis checks the ACL when it queues a command, or before it rejects an argument.
   private static let trials: [[String]] = [
@@ -47,7 +47,7 @@ package struct SentinelHandover: Sendable {
   let master: ServerLink
   let leader: ServerLink
   private let otherSentinels: [NodeAddress: ServerLink]
-  private let replicas: [NodeAddress: ServerLink]
+  let replicas: [NodeAddress: ServerLink]
   package var facts: SwitchoverFacts
   /// Whether the failover starts only once every candidate has the paused master's offset. That is
   /// required if writes may be confirmed without a slow replica. But a write that the pause catches

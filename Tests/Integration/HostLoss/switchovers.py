@@ -77,6 +77,19 @@ def busy_stream(lab: HostLab, settings: list[str], may_pause: bool = True) -> Sy
     return symptoms if b"sync_full:0" in master.ask("INFO", "stats") else symptoms | {FULL_RESYNC: master.name}
 
 
+def late_ping(lab: HostLab, settings: list[str]) -> Symptoms:
+    """A paused master still pings its replicas. After the promotion, that may cost only the master a full resync."""
+    apps, began = start_apps(lab, settings), time.monotonic()
+    switchover, (master, *replicas) = lab.start_switchover("--now"), lab.shards[0]
+    with master.connect() as direct:
+        poll("a promotion", lambda: any(each.ask("ROLE")[0] == b"master" for each in replicas), 0.001)
+        direct.call("DEBUG", "REPLICATE", "PING")
+    expect(switchover.wait(60) == 0, lab.log_of("switchover"))
+    symptoms = _symptoms(lab, apps, began)
+    promoted = lab.settled_masters()[0]
+    return symptoms | {FULL_RESYNC: promoted.name} if b"sync_full:2" in promoted.ask("INFO", "stats") else symptoms
+
+
 def lagging_replica(lab: HostLab, settings: list[str]) -> Symptoms:
     """A replica that answers but lacks writes stops the switchover."""
     apps, began = start_apps(lab, settings), time.monotonic()
