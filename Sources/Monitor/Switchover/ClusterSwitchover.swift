@@ -62,7 +62,9 @@ extension TopologyMonitor {
   }
 
   /// - Parameter deadline: No failover is requested after this time.
-  func start(_ handover: ShardHandover, by deadline: Int64) async throws(FailoverRefusal) {
+  func start(_ handover: ShardHandover, by deadline: Int64, retriesLeft: Int = 10)
+    async throws(FailoverRefusal)
+  {
     // Checked last, so that a migration has the least time to begin unnoticed.
     if let obstacle = await slotObstacle(at: handover.master) { throw FailoverRefusal(obstacle) }
     guard Self.nowMilliseconds <= deadline else {
@@ -80,6 +82,11 @@ extension TopologyMonitor {
           + "(\(error.failure.reason))")
     }
     guard case .error(let text)? = replies.first else { return }
+    // After a stall of its master, a replica takes a moment to reconnect on the cluster bus.
+    if text.contains("down or failed"), retriesLeft > 0 {
+      try? await Task.sleep(for: .milliseconds(100))
+      return try await start(handover, by: deadline, retriesLeft: retriesLeft - 1)
+    }
     throw FailoverRefusal("\(replica) rejected CLUSTER FAILOVER: \(text)")
   }
 
