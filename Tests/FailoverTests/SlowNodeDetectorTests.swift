@@ -73,7 +73,7 @@ struct SlowNodeDetectorTests {
         sample.durationMilliseconds = retransmissions(percent) + retransmissions(percent)
         sample.wasRetransmitted = sample.durationMilliseconds > 0
       }
-      sample.workMilliseconds = fault == .slowCommands ? sample.durationMilliseconds * 6 / 10 : 0
+      sample.workMilliseconds = fault == .slowCommands ? sample.durationMilliseconds : 0
       detector.asked(Self.addresses[node], at: now)
       (inFlight[node], due[node]) = (sample, now + sample.durationMilliseconds)
     }

@@ -78,8 +78,8 @@ struct NodeDelays {
     durations = (durations + [sample.durationMilliseconds]).suffix(Self.roundTripSampleCount)
     let late = sample.durationMilliseconds - (durations.min() ?? 0)
     guard late > Self.answerTolerance else { return Sum(isLossy: sample.wasRetransmitted) }
-    // Slow commands would follow a master to any node. They may get only a part of a busy core.
-    let work = sample.isMaster ? sample.workMilliseconds.map { 2 * $0 } ?? late : 0
+    // Slow commands would follow a master to any node.
+    let work = sample.isMaster ? sample.workMilliseconds ?? late : 0
     return Sum(
       total: late, counted: min(max(0, late - work), Self.stallMax),
       isLossy: sample.wasRetransmitted)

@@ -7,7 +7,7 @@ package struct NodeSample: Sendable, Equatable {
   package var offset: UInt64?
   /// From the query to the answer, without this process's own delays.
   package var durationMilliseconds: Int64 = 0
-  /// The time that a master has worked since the previous sample; nil if it is not known.
+  /// How long a delay the master's own recent work would explain; nil if it is not known.
   package var workMilliseconds: Int64?
   /// Whether TCP had to repeat the query.
   package var wasRetransmitted = false

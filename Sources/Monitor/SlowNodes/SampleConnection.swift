@@ -9,16 +9,14 @@ import RESP
 struct SampleConnection {
   /// Long enough to measure a stall that the servers' own timeout would tolerate.
   private static let timeoutMilliseconds: Int64 = 5000
-  /// The commands that keep a master busy without using its CPU.
-  private static let blockingCommands: [StaticString] = [
-    "cmdstat_migrate", "cmdstat_save", "cmdstat_debug",
-  ]
+  /// An older total would let ordinary commands excuse a stall.
+  private static let commandTimeAgeMillisecondsMax: Int64 = 5000
 
   private var dialer: Dialer
   private var connection: RESPConnection?
   private var isMaster = true
   private var cpuMilliseconds: Int64?
-  private var blockedMilliseconds: Int64?
+  private var commandTime: (milliseconds: Int64, readAt: Int64)?
   private var retransmissionCount: UInt32 = 0
 
   init(_ dialer: Dialer) { self.dialer = dialer }
@@ -37,7 +35,7 @@ struct SampleConnection {
 
   mutating func close() {
     connection?.close()
-    (connection, cpuMilliseconds, blockedMilliseconds, retransmissionCount) = (nil, nil, nil, 0)
+    (connection, cpuMilliseconds, commandTime, retransmissionCount) = (nil, nil, nil, 0)
   }
 
   private mutating func sample(on open: RESPConnection) async throws(ConnectionError) -> NodeSample?
@@ -57,30 +55,30 @@ struct SampleConnection {
         0, min(sample.durationMilliseconds, sent) - Int64(socket.tcpi_last_data_recv))
     }
     let used = replies.last.flatMap(Self.cpuMilliseconds(in:))
-    if let used, let cpuMilliseconds { sample.workMilliseconds = max(0, used - cpuMilliseconds) }
+    // A fork or an eviction may get only a part of a busy core.
+    if let used, let cpuMilliseconds {
+      sample.workMilliseconds = 2 * max(0, used - cpuMilliseconds)
+    }
     (isMaster, cpuMilliseconds) = (sample.isMaster, used)
-    if sample.isMaster, blockedMilliseconds == nil || sample.mayBeLate && !sample.wasRetransmitted {
-      let blocked = try await newBlockedMilliseconds(on: open)
-      sample.workMilliseconds? += blocked
+    let isDue = commandTime.map { start - $0.readAt > Self.commandTimeAgeMillisecondsMax } ?? true
+    if sample.isMaster, !sample.wasRetransmitted, isDue || sample.mayBeLate {
+      let elapsed = try await newCommandMilliseconds(on: open)
+      sample.workMilliseconds = sample.workMilliseconds.map { max($0, elapsed) }
     }
     return sample
   }
 
-  /// The time spent in ``blockingCommands`` since the last call. Only a late sample needs it.
-  private mutating func newBlockedMilliseconds(on open: RESPConnection)
+  /// The time spent in commands since the last call, with their waits for a CPU or the network.
+  private mutating func newCommandMilliseconds(on open: RESPConnection)
     async throws(ConnectionError) -> Int64
   {
-    let info = try await open.ask(
-      [["INFO", "commandstats"]], timeoutMilliseconds: Self.timeoutMilliseconds
-    ).first
-    var total: Int64 = 0
-    for name in Self.blockingCommands {
-      let fields = info?.infoField(name)?.split(separator: ",")
-      let microseconds = fields?.first { $0.hasPrefix("usec=") }.flatMap { Int64($0.dropFirst(5)) }
-      total += (microseconds ?? 0) / 1000
-    }
-    defer { blockedMilliseconds = total }
-    return max(0, total - (blockedMilliseconds ?? total))
+    let replies = try await open.ask(
+      [["INFO", "commandstats"]], timeoutMilliseconds: Self.timeoutMilliseconds)
+    let fields = (replies.first?.text ?? "").split(separator: ",").filter { $0.hasPrefix("usec=") }
+    let microseconds = fields.compactMap { UInt64($0.dropFirst(5)) }.reduce(0, &+)
+    let total = Int64(microseconds / 1000)
+    defer { commandTime = (total, TopologyMonitor.nowMilliseconds) }
+    return max(0, total - (commandTime?.milliseconds ?? total))
   }
 
   private static func cpuMilliseconds(in info: RESPValue) -> Int64? {

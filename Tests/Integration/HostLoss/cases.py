@@ -55,6 +55,7 @@ def _starts(plain: Setup) -> Iterator[tuple[str, Case]]:
 def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     setup, manual = replace(plain, uses_acls=True), ("--no-avoid-slow-nodes",)
     yield "stuttering master", Case(switchovers.stuttering_master, setup, manual)
+    yield "slow scripts", Case(switchovers.slow_scripts, setup)
     yield "full memory", Case(switchovers.full_memory, setup)
     yield "slow master", Case(switchovers.slow_master, setup)
     yield "ten daemons", Case(

@@ -100,6 +100,19 @@ def lagging_replica(lab: HostLab, settings: list[str]) -> Symptoms:
     return _symptoms(lab, apps, began, failovers=0)
 
 
+def slow_scripts(lab: HostLab, settings: list[str]) -> Symptoms:
+    """Slow commands cause no switchover, even if they get only a part of a core."""
+    apps, began = start_apps(lab, settings), time.monotonic()
+    script = "for i = 1, 5e7 do end"
+    with lab.first_master.connect() as direct:
+        for _ in range(12):
+            direct.send(resp.encode("EVAL_RO", script, 0))
+            with lab.first_master.throttled():
+                direct.reply()
+            wait_for_writes(apps)
+    return _symptoms(lab, apps, began, failovers=0)
+
+
 def stuttering_master(lab: HostLab, settings: list[str]) -> Symptoms:
     apps, began = start_apps(lab, settings), time.monotonic()
 
