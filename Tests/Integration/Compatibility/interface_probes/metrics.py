@@ -5,7 +5,7 @@ import re
 from .lab import poll
 
 # Labels whose values describe the deployment instead of being chosen from a fixed set.
-FREE_LABELS = {"commit", "master", "name", "replica", "sentinel", "version"}
+FREE_LABELS = {"commit", "master", "name", "node", "replica", "sentinel", "version"}
 # Metrics that appear only after a sentinel's report or a background sample. Each scrape waits for them.
 FROM_SENTINELS = ["holdfast_master_info", "holdfast_replica_behind_bytes", "holdfast_replicas_promotable"]
 SAMPLED = ["holdfast_keys_without_ttl", "holdfast_sessions_active"]
