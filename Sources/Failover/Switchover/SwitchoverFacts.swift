@@ -98,7 +98,10 @@ package struct SwitchoverFacts: Sendable {
     }
     let lagging: [String] = candidates.compactMap { replica in
       guard let node = replicas[replica.address]?.identity else {
-        return "replica \(replica.address) does not answer"
+        // Sentinel skips a disconnected replica, but a slow one may reconnect at any moment.
+        let isDead = replica.flags.contains(.disconnected) && !exemptNodes.contains(replica.address)
+        let isIgnored = isDead && (purpose == .requested || purpose == .forced)
+        return isIgnored ? nil : "replica \(replica.address) does not answer"
       }
       let isLevel =
         node.isLinkedToMaster && node.replicationID == master.identity.replicationID

@@ -49,8 +49,12 @@ import Testing
     row("lag lag lag lag") { $0.replicas[replica]?.identity.offset = 99 }
     row("lag lag lag lag") { $0.replicas[sibling]?.identity.replicationID = "other" }
     row("lag lag lag lag") { $0.replicas[replica] = nil }
-    row("lag lag lag lag") {
+    row("held held lag lag") {
       $0.replicas[replica] = nil
+      $0.leader.replicas?[0].flags = .disconnected
+    }
+    row("lag lag lag lag") {
+      ($0.replicas[replica], $0.exemptNodes) = (nil, [replica])
       $0.leader.replicas?[0].flags = .disconnected
     }
     row("held held held held") {
