@@ -8,7 +8,11 @@ import Testing
 struct FastFailoverFaultTests {
   @Test("After kill -9, writes resume before +sdown", arguments: [true, false])
   func kill(isDurable: Bool) async throws {
-    try await withLab(.slowToFailOver(), setup: isDurable ? .recommended : .withoutDurability) {
+    // The request is sent only once, and the load can starve the daemon for longer than 500 ms.
+    let timeouts = setting(
+      "sentinel.connectTimeoutMilliseconds=5000", "sentinel.queryTimeoutMilliseconds=5000")
+    let setup: DaemonSetup = isDurable ? .recommended : .withoutDurability
+    try await withLab(.slowToFailOver(), setup: setup, arguments: timeouts) {
       lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
