@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import RESP
 import RedisLab
 import Synchronization
 
@@ -39,8 +40,8 @@ final class ClusterDeployment: Deployment {
 
   var commandsToTry: [String] {
     [
-      "holdfast status", #"redis-cli -s "$HOLDFAST_SOCKET" MSET a 1 b 2 c 3"#,
-      #"redis-cli -s "$HOLDFAST_SOCKET" MGET a b c"#, "holdfast events",
+      #"redis-cli -s "$HOLDFAST_SOCKET" MSET a 1 b 2 c 3"#,
+      #"redis-cli -s "$HOLDFAST_SOCKET" MGET a b c"#,
     ]
   }
 
@@ -57,6 +58,10 @@ final class ClusterDeployment: Deployment {
       throw LabError.failed("no master has a replica")
     }
     return shard.master
+  }
+
+  func storesSessions(on master: Node) async throws -> Bool {
+    try await master.query(["KEYS", "session:{*"]).elements?.isEmpty == false
   }
 
   func waitForFailover(of master: Node) async throws {

@@ -53,25 +53,32 @@ struct Demo: Sendable {
     try await waitForMaster(daemon)
     let durability = try await daemon.connect().command("HOLDFAST.DURABILITY").text ?? "unknown"
     terminal.say("holdfastd is ready. Its durability is \(durability).")
+    let master = try await lab.master()
+    terminal.say("Client A creates a session and locks it, so client B is refused.", .step)
+    let session = try await LockedSession(on: master, of: lab, daemon, terminal)
     let traffic = try Traffic(to: daemon.endpoint)
     defer { traffic.stopSoon() }
     terminal.say(
-      "\(Traffic.workers) clients are writing and reading sessions, with no retries.", .step
+      "\(Traffic.workers) more clients are using sessions and plain keys, with no retries.", .step
     )
     try await traffic.waitUntilSteady(forMilliseconds: 2000)
     terminal.say("\(traffic.snapshot.requests) requests so far.")
 
-    let master = try await lab.master()
     let killed = (time: ContinuousClock.now, traffic: traffic.now)
     master.killNow()
     terminal.say("Killed the master on port \(master.port) with kill -9.", .bad)
+    async let read: Void = session.read()
     try await lab.waitForFailover(of: master)
+    try await read
     try await traffic.waitUntilSteady(forMilliseconds: 2000)
     terminal.say("Requests have been succeeding again for two seconds.", .good)
+    try await session.saveAndUnlock()
+    terminal.say("The session and its lock survived the failover.", .good)
 
     let totals = try await traffic.stop()
     terminal.say("Checking all \(totals.writes.count) acknowledged writes in Redis.", .step)
-    let missing = try await missingWrites(totals.writes, owner: await lab.keyOwner())
+    let missing = try await missingWrites(
+      totals.writes, daemon.endpoint, owner: await lab.keyOwner())
     let counter = try await daemon.connect().command("GET", Traffic.counterKey).text
     let report = DemoReport(
       totals: totals, missing: missing, counter: counter.flatMap { Int($0) } ?? 0,
@@ -91,13 +98,17 @@ struct Demo: Sendable {
   }
 
   private func missingWrites(
-    _ writes: [Traffic.Write], owner: @escaping KeyOwner
+    _ writes: [Traffic.Write], _ endpoint: Endpoint, owner: @escaping KeyOwner
   ) async throws -> [Traffic.Write] {
     try await LabThread.run {
       let reader = DirectReader(owner: owner)
+      let client = try BlockingClient(endpoint)
       return try writes.filter { write in
-        let read = write.isHash ? ["HGET", write.key, "user"] : ["GET", write.key]
-        return try reader.command(read, key: write.key).text != write.value
+        // Only the daemon knows a session's key and format.
+        let reply =
+          try write.isSession
+          ? client.command(write.read) : reader.command(write.read, key: write.key)
+        return !write.matches(reply)
       }
     }
   }
@@ -114,7 +125,11 @@ struct Demo: Sendable {
 
         export PATH=\(shellQuoted(directory)):$PATH
         export HOLDFAST_SOCKET=\(shellQuoted(daemon.socketPath))
+        holdfast status
+        id=$(redis-cli -s "$HOLDFAST_SOCKET" SESSION.CREATE hello USER me | head -n 1)
         \(lab.commandsToTry.joined(separator: "\n  "))
+        redis-cli -s "$HOLDFAST_SOCKET" SESSION.GET "$id"
+        holdfast events
 
       To crash a master, run '\(crash)'. A dead node is restarted
       after ten seconds. Press Ctrl-C here to stop the demo.

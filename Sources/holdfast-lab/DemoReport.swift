@@ -39,7 +39,8 @@ struct DemoReport {
     for error in totals.errors { terminal.line("  error: \(error)") }
     for write in missing.prefix(5) {
       let time = seconds(write.acknowledged - killedAt)
-      terminal.line("  missing: \(write.key), acknowledged \(time) s after the kill")
+      let name = write.isSession ? "a session" : write.key
+      terminal.line("  missing: \(name), acknowledged \(time) s after the kill")
     }
     terminal.line()
     if passed {

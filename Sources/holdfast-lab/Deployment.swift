@@ -12,7 +12,7 @@ struct Milestone {
 protocol Deployment: Sendable {
   /// The Redis nodes, without sentinels.
   var nodes: [Node] { get }
-  /// Shell commands to suggest while the demo keeps running.
+  /// Commands for this topology, suggested while the demo keeps running.
   var commandsToTry: [String] { get }
   /// The daemon's settings, as `key=value`.
   var settings: [String] { get }
@@ -20,6 +20,8 @@ protocol Deployment: Sendable {
   func startDaemon(_ program: String) async throws -> Daemon
   /// A current master, to be killed.
   func master() async throws -> Node
+  /// Whether `master` stores any of the native sessions that were created.
+  func storesSessions(on master: Node) async throws -> Bool
   func waitForFailover(of master: Node) async throws
   func milestones(since kill: ContinuousClock.Instant) -> [Milestone]
   func keyOwner() async throws -> KeyOwner

@@ -18,7 +18,7 @@ struct DemoCommand: AsyncParsableCommand {
     discussion: """
       Starts a master, two replicas, three sentinels and holdfastd on free ports in a temporary \
       directory, kills the master under load, and reports the effect on the traffic. Exits with 1 \
-      if a request failed or an acknowledged write is missing.
+      if a request failed, or an acknowledged write or a lock is missing.
       """)
 
   @Flag(help: "Exit after the failover instead of staying up for experiments.")

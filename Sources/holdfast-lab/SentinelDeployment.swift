@@ -31,12 +31,7 @@ struct SentinelDeployment: Deployment {
   var nodes: [Node] { lab.nodes }
 
   var commandsToTry: [String] {
-    [
-      "holdfast status", "holdfast failovers",
-      #"redis-cli -s "$HOLDFAST_SOCKET" SETEX session:me 600 hello"#, "holdfast doctor",
-      "holdfast switchover --yes", #"redis-cli -s "$HOLDFAST_SOCKET" GET session:me"#,
-      "holdfast events",
-    ]
+    ["holdfast failovers", "holdfast doctor", "holdfast switchover --yes"]
   }
 
   var settings: [String] {
@@ -48,6 +43,9 @@ struct SentinelDeployment: Deployment {
   }
 
   func master() async throws -> Node { try await lab.currentMaster() }
+
+  /// The only master stores them all.
+  func storesSessions(on master: Node) -> Bool { true }
 
   func waitForFailover(of master: Node) async throws {
     let promoted = try await lab.waitForPromotion(insteadOf: master)

@@ -10,12 +10,17 @@ import Synchronization
 final class Traffic: Sendable {
   /// An acknowledged write, which is verified at the end.
   struct Write: Sendable {
+    /// A Redis key, or the ID of a native session.
     let key: String
     let value: String
-    /// Whether the value is in the `user` field of a hash.
-    let isHash: Bool
+    let isSession: Bool
     /// When the write was acknowledged, in milliseconds since the start.
     let acknowledged: Double
+
+    var read: [String] { [isSession ? "SESSION.GET" : "GET", key] }
+
+    /// Whether a reply to ``read`` has the written value.
+    func matches(_ reply: RESPValue) -> Bool { (reply.elements?.first ?? reply).text == value }
   }
 
   struct Totals: Sendable {
@@ -109,36 +114,33 @@ final class Traffic: Sendable {
     }
   }
 
-  /// Simulates a page view: counts it, writes a session and reads an earlier one. Every tenth view
-  /// also writes a hash.
+  /// Simulates a page view: counts it, caches the page and reads an earlier write. Every fourth
+  /// view also creates a native session.
   private func visit(
     _ round: Int, of worker: Int, on client: BlockingClient, _ mine: inout [Write]
   ) throws {
     if case .integer = try ask(client, ["INCR", Self.counterKey]) {
       totals.withLock { $0.increments += 1 }
     }
-    let key = "session:\(worker):\(round)"
+    let key = "page:\(worker):\(round)"
     let value = "\(worker).\(round)." + String(repeating: "x", count: 280)
     if try ask(client, ["SETEX", key, "3600", value]) == .simple("OK") {
-      keep(key, value, isHash: false, &mine)
+      keep(key, value, isSession: false, &mine)
     }
     if let earlier = mine.suffix(Self.readBackMax).randomElement() {
-      let read = try ask(
-        client, earlier.isHash ? ["HGET", earlier.key, "user"] : ["GET", earlier.key])
+      let read = try ask(client, earlier.read)
       if case .error = read {
-      } else if read.text != earlier.value {
+      } else if !earlier.matches(read) {
         totals.withLock { $0.wrongReads += 1 }
       }
     }
-    guard round.isMultiple(of: 10) else { return }
-    if case .integer = try ask(client, ["HSET", "\(key):h", "user", "\(round)"]) {
-      keep("\(key):h", "\(round)", isHash: true, &mine)
-    }
-    _ = try ask(client, ["EXPIRE", "\(key):h", "3600"])
+    guard round.isMultiple(of: 4) else { return }
+    let created = try ask(client, ["SESSION.CREATE", value, "USER", "user-\(worker)-\(round)"])
+    if let id = created.elements?.first?.text { keep(id, value, isSession: true, &mine) }
   }
 
-  private func keep(_ key: String, _ value: String, isHash: Bool, _ mine: inout [Write]) {
-    let write = Write(key: key, value: value, isHash: isHash, acknowledged: now)
+  private func keep(_ key: String, _ value: String, isSession: Bool, _ mine: inout [Write]) {
+    let write = Write(key: key, value: value, isSession: isSession, acknowledged: now)
     mine.append(write)
     if mine.count > 2 * Self.readBackMax { mine.removeFirst(Self.readBackMax) }
     totals.withLock { $0.writes.append(write) }
