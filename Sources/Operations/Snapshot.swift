@@ -61,9 +61,11 @@ struct Snapshot: Sendable {
   /// Whether the last reload succeeded.
   var areSettingsTaken: Bool { !troubles.contains { $0.part == Reloader.part } }
 
-  /// A replica's lag, or nil if unknown. Sentinels refresh offsets only every ten seconds, so a
-  /// connected replica is compared with the most advanced one, and only others with the master.
+  /// A replica's lag, or nil if unknown. Sentinels refresh offsets only every ten seconds, so the
+  /// master's own report comes first. Any other connected replica is compared with the most
+  /// advanced one, and only a disconnected one with the master.
   func behindBytes(_ replica: ReplicaRecord) -> Int64? {
+    if monitor.layout?.isInSync(replica.address) == true { return 0 }
     guard replica.offset > 0 else { return nil }
     let furthest = monitor.replicas.map(\.offset).max() ?? 0
     let end = replica.isFollowing ? furthest : max(furthest, monitor.masterOffset ?? 0)

@@ -118,6 +118,23 @@ struct StatusTests {
       ])
   }
 
+  @Test func aReplicaThatIsInSyncHasNoLag() {
+    let replicas = [1000, 2000, 5000].map {
+      ReplicaRecord(
+        address: NodeAddress(host: "r", port: $0), isLinkedToMaster: true, offset: UInt64($0))
+    }
+    let listed = replicas.map {
+      ServerLayout.Replica(address: $0.address, priority: 1, isInSync: $0.offset > 1000)
+    }
+    var snapshot = Snapshot()
+    snapshot.monitor.replicas = replicas
+    snapshot.monitor.layout = ServerLayout(
+      isCluster: false, voters: .init(ready: [], knownCount: 3),
+      shards: [.init(master: Self.node, replicas: listed, minReplicasToWrite: 0)])
+    let expected: [Int64?] = [4000, 0, 0]
+    #expect(replicas.map(snapshot.behindBytes) == expected)
+  }
+
   /// Else its event says that nobody waited.
   @Test(arguments: [(Int64(200), 0, false), (400, 0, true), (400, 1, false), (3000, 1, true)])
   func failoverIsLoggedAfterWaitingRequestsAreCounted(

@@ -57,6 +57,11 @@ package struct ServerLayout: Sendable, Equatable {
     Set(shards.flatMap { [$0.master] + $0.replicas.map(\.address) }).sorted { "\($0)" < "\($1)" }
   }
 
+  /// Whether a replica has acknowledged all that its master had a few seconds ago.
+  package func isInSync(_ replica: NodeAddress) -> Bool {
+    shards.contains { $0.replicas.contains { $0.address == replica && $0.isInSync } }
+  }
+
   package init(isCluster: Bool, voters: Voters, shards: [Shard]) {
     (self.isCluster, self.voters, self.shards) = (isCluster, voters, shards)
   }
