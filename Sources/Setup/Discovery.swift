@@ -142,22 +142,19 @@ struct Discovery {
     let (master, listed) = try await findMaster()
     let replicas = try await check(master: master)
     // The advice must also cover sentinels that were not listed, and replicas that are down.
-    let peers = await instances("SENTINELS", at: listed.first).map(\.address)
-    let down = await instances("REPLICAS", at: listed.first).filter(\.flags.isDown).map(\.address)
+    let peers = await instances("SENTINELS", at: listed.first).compactMap {
+      PeerSentinel($0)?.address
+    }
+    let down = await instances("REPLICAS", at: listed.first).compactMap { ReplicaRecord($0) }
+      .filter(\.flags.isDown).map(\.address)
     return Servers(sentinels: listed + peers, shards: [(master, replicas + down)])
   }
 
   /// A sentinel's list of its peers or of the replicas; empty if it cannot be read.
-  private func instances(
-    _ subcommand: String, at sentinel: NodeAddress?
-  ) async -> [(address: NodeAddress, flags: InstanceFlags)] {
+  private func instances(_ subcommand: String, at sentinel: NodeAddress?) async -> [RESPValue] {
     guard let sentinel, let name = target.master else { return [] }
     let answer = try? await sentinels.ask([["SENTINEL", subcommand, name]], at: sentinel)
-    return (answer?.replies.first?.elements ?? []).map { Fields($0) }.compactMap { fields in
-      NodeAddress(host: fields.text("ip"), portText: fields.text("port")).map {
-        ($0, InstanceFlags.parse(fields.text("flags")))
-      }
-    }
+    return answer?.replies.first?.elements ?? []
   }
 
   /// Returns the master, and the listed sentinels that monitor it.

@@ -13,8 +13,6 @@ struct Survey: Sendable {
   private static let concurrencyMax = 32
   /// Redis delays a first sync by five seconds.
   private static let syncTimeout = Duration.seconds(15)
-  private static let parameters =
-    ["replica-priority", "min-replicas-to-write"] + ClusterFacts.parameters
 
   private let sentinels: Prober
   private let redis: Prober
@@ -58,78 +56,38 @@ struct Survey: Sendable {
         .init(master: "\($0.master)", replicas: $0.replicas.map(\.description))
       }
     }
-    facts.sentinels = await all(servers.sentinels) { await ask(sentinel: $0) }
-    facts.nodes = await all(servers.shards.flatMap { [$0.master] + $0.replicas }) {
-      await ask(node: $0)
-    }
+    let nodes: [NodeAddress] = servers.shards.flatMap { [$0.master] + $0.replicas }
+    facts.sentinels = await all(servers.sentinels, areSentinels: true)
+    facts.nodes = await all(nodes, areSentinels: false)
     return facts
   }
 
   /// Queries the servers in order. A server with several addresses is returned once.
-  private func all(
-    _ addresses: [NodeAddress], _ ask: @escaping @Sendable (NodeAddress) async -> Server
-  ) async -> [Server] {
-    let answers = await withTaskGroup(of: (Int, Server).self) { tasks in
-      var answers: [(Int, Server)] = []
-      for (index, address) in addresses.withoutDuplicates.enumerated() {
-        if index >= Self.concurrencyMax, let answer = await tasks.next() { answers.append(answer) }
-        tasks.addTask { (index, await ask(address)) }
-      }
-      for await answer in tasks { answers.append(answer) }
-      return answers
+  private func all(_ addresses: [NodeAddress], areSentinels: Bool) async -> [Server] {
+    let servers = await inOrder(addresses.withoutDuplicates, limit: Self.concurrencyMax) {
+      await ask($0, isSentinel: areSentinels)
     }
-    return Server.distinct(answers.sorted { $0.0 < $1.0 }.map { ($0.1.info["run_id"], $0.1) })
+    return Server.distinct(servers.map { ($0.info["run_id"], $0) })
   }
 
-  private func ask(sentinel address: NodeAddress) async -> Server {
-    var server = await ask(
-      address, sentinels, settings: [["SENTINEL", "MASTER", target.master ?? ""]],
-      permissions.filter(\.isForSentinels))
-    let quorumCheck = ["SENTINEL", "CKQUORUM", target.master ?? ""]
-    // One connection for all, because an address may lead to several sentinels.
-    if server.failure == nil,
-      let replies = try? await sentinels.ask(
-        [["INFO", "server"], quorumCheck, ["SENTINEL", "MYID"]], at: address
-      ).replies
-    {
-      server.info["run_id"] = replies.first?.infoField("run_id")
-      server.readSentinelID(replies.last)
-      if case .error(let text)? = replies.dropFirst().first { server.quorumRefusal = text }
+  private func ask(_ address: NodeAddress, isSentinel: Bool) async -> Server {
+    let prober = isSentinel ? sentinels : redis
+    var collector = FactCollector<SetupError>(address, user: prober.user) {
+      (commands) async throws(SetupError) in try await prober.ask(commands, at: address).replies
     }
-    return server
-  }
-
-  private func ask(node address: NodeAddress) async -> Server {
-    var server = await ask(
-      address, redis, settings: Self.parameters.map { ["CONFIG", "GET", $0] },
-      permissions.filter { !$0.isForSentinels })
-    guard server.transactionReplay == .unknown else { return server }
-    let trial = DefaultUserTrial(user: redis.user)
-    let replies: [RESPValue]? = try? await redis.ask(trial.commands, at: address).replies
-    server.mayDefaultUserWrite = trial.mayWrite(replies ?? [])
-    return server
-  }
-
-  private func ask(
-    _ address: NodeAddress, _ prober: Prober, settings: [[String]], _ permissions: [Permission]
-  ) async -> Server {
-    var server = Server(host: address.host, port: address.port)
     do throws(SetupError) {
-      let replies = try await prober.ask([["INFO"]] + settings, at: address).replies
-      if let info = replies.first { server.readInfoLines(info) }
-      for reply in replies.dropFirst() {
-        for (key, value) in reply.dictionary ?? [:] { server.settings[key] = value.text }
+      if isSentinel {
+        try await collector.readSentinel(masterName: target.master ?? "")
+      } else {
+        try await collector.readNode(isCluster: target.isCluster)
       }
-      server.info["acl-user"] = prober.user
-      server.deniedPermissions = try await PermissionTrials.deniedPermissions(
-        of: permissions, user: prober.user
-      ) {
-        (commands) async throws(SetupError) in try await prober.ask(commands, at: address).replies
-      }
+      try await collector.readDenied(of: permissions, isSentinel: isSentinel)
+      // A denied INFO is a permission to grant, and not a failure.
+      collector.server.failure = nil
     } catch {
-      server.failure = error.description
+      collector.server.failure = error.description
     }
-    return server
+    return collector.server
   }
 }
 

@@ -64,9 +64,7 @@ extension TopologyMonitor {
     var report = await ask(node: address, besides: peers, permissions, known)
     // A cluster has one database.
     report.missingPermissions?.removeAll { $0 == "SELECT" }
-    let commands =
-      [["CLUSTER", "INFO"], ["CLUSTER", "NODES"]]
-      + ClusterFacts.parameters.map { ["CONFIG", "GET", $0] }
+    let commands = [["CLUSTER", "INFO"], ["CLUSTER", "NODES"]]
     let dialer = Dialer(node: address, .operators, configuration, group)
     if report.failure == nil {
       let user = configuration.redisCredentials()?.username ?? "default"
@@ -93,9 +91,6 @@ extension TopologyMonitor {
     report.info[ClusterFacts.flaggedNodesField] = flagged?.map(\.id).joined(separator: " ")
     let replaced = table?.nodes.filter { $0.address == nil && $0.slots.isEmpty }
     report.info[ClusterFacts.replacedNodesField] = replaced?.map(\.id).joined(separator: " ")
-    for reply in replies.dropFirst(2) {
-      for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
-    }
     return report
   }
 }

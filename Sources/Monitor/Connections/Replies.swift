@@ -38,7 +38,7 @@ extension MasterRecord {
 
 extension PeerSentinel {
   /// From an element of `SENTINEL SENTINELS`.
-  init?(_ value: RESPValue) {
+  package init?(_ value: RESPValue) {
     guard let fields = value.dictionary, let id = fields["runid"]?.text, !id.isEmpty,
       let address = NodeAddress(fields: fields)
     else { return nil }
@@ -65,7 +65,7 @@ extension ReplicaRecord {
   }
 
   /// From an element of `SENTINEL REPLICAS`.
-  init?(_ value: RESPValue) {
+  package init?(_ value: RESPValue) {
     guard let fields = value.dictionary, let address = NodeAddress(fields: fields) else {
       return nil
     }

@@ -21,7 +21,7 @@ extension DeploymentFacts.Server {
     }
   }
 
-  package mutating func readInfoLines(_ reply: RESPValue) {
+  mutating func readInfoLines(_ reply: RESPValue) {
     reply.forEachInfoLine { name, value in
       info[String(decoding: name, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
     }
@@ -49,8 +49,10 @@ extension DeploymentFacts.Server {
     mayPublishAsSentinel = forgery.text == "OK"
   }
 
-  package mutating func readSentinelID(_ reply: RESPValue?) {
-    if case .bulk? = reply { sentinelID = reply?.text }
+  /// Parses a reply to `CONFIG GET` or `SENTINEL MASTER`.
+  mutating func readSettings(_ reply: RESPValue) {
+    for (key, value) in reply.dictionary ?? [:] { settings[key] = value.text }
+    if case .error(let text) = reply { settingsRefusal = text }
   }
 
   /// - Parameter end: The certificate's expiry in seconds since 1970; nil without TLS.
@@ -63,13 +65,6 @@ extension DeploymentFacts.Server {
 
 /// Operator requests, which use their own connections.
 extension TopologyMonitor {
-  /// Parameters of Redis that matter for failovers and sessions; none of them is a secret.
-  private static let parameters = [
-    "maxmemory", "maxmemory-policy", "save", "appendonly", "min-replicas-to-write",
-    "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
-    "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
-    "client-query-buffer-limit", GuardMark.parameter,
-  ]
   static let askMilliseconds: Int64 = 3000
   private static let subscribingMilliseconds: Int64 = 5000
   /// The maximum number of other nodes at which a node's `masterauth` is tested.
@@ -146,18 +141,6 @@ extension TopologyMonitor {
     return facts
   }
 
-  /// Runs `ask` for all items concurrently, and returns the results in the items' order.
-  func inOrder<Item: Sendable, Answer: Sendable>(
-    _ items: [Item], _ ask: @escaping @Sendable (Item) async -> Answer
-  ) async -> [Answer] {
-    await withTaskGroup(of: (Int, Answer).self) { tasks in
-      for (index, item) in items.enumerated() { tasks.addTask { (index, await ask(item)) } }
-      var answers: [(Int, Answer)] = []
-      for await answer in tasks { answers.append(answer) }
-      return answers.sorted { $0.0 < $1.0 }.map(\.1)
-    }
-  }
-
   /// Tests a node's `masterauth` at the other nodes, since it may have to replicate any of them. An
   /// outdated password would otherwise show only when replication breaks after a failover.
   private func masterPasswordRefusal(
@@ -172,97 +155,81 @@ extension TopologyMonitor {
     return nil
   }
 
+  private func collect(
+    _ dialer: Dialer, user: String, _ tls: TLS?,
+    _ read: (inout FactCollector<ConnectionError>) async throws(ConnectionError) -> Void
+  ) async -> DeploymentFacts.Server {
+    var end: Int?
+    var collector = FactCollector<ConnectionError>(dialer.address, user: user) {
+      (commands) async throws(ConnectionError) in
+      let answer = try await self.ask(dialer, commands)
+      end = answer.certificateEnd
+      return answer.replies
+    }
+    do {
+      try await read(&collector)
+    } catch {
+      collector.server.failure = error.failure.reason
+      end = await refusedCertificateEnd(error, dialer.address, tls)
+    }
+    collector.server.readCertificate(end: end)
+    return collector.server
+  }
+
   private func ask(
     sentinel address: NodeAddress, _ permissions: [Permission]
   ) async -> DeploymentFacts.Server {
-    var report = DeploymentFacts.Server(address)
-    guard case .sentinels(_, let name) = configuration.mode else { return report }
-    let asked = HostClock.wallMilliseconds
-    do {
-      let (replies, end) = try await ask(
-        Dialer(sentinel: address, .operators, configuration, group),
-        [
-          ["INFO"], ["SENTINEL", "MASTER", name], ["SENTINEL", "CKQUORUM", name],
-          ["SENTINEL", "MYID"],
-        ])
-      report.readSentinelID(replies[3])
-      report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
-      report.readCertificate(end: end)
-      report.info["role"] = "sentinel"
-      for (key, value) in replies[1].dictionary ?? [:] { report.settings[key] = value.text }
-      if case .error(let text) = replies[1] { report.settingsRefusal = text }
-      if case .error(let text) = replies[2] { report.quorumRefusal = text }
+    guard case .sentinels(_, let name) = configuration.mode else { return .init(address) }
+    let dialer = Dialer(sentinel: address, .operators, configuration, group)
+    let user = configuration.sentinelCredentials()?.username ?? "default"
+    return await collect(dialer, user: user, configuration.sentinelTLS) {
+      (collector) async throws(ConnectionError) in
+      let record = try await collector.readSentinel(masterName: name)
       // Without the setting, no daemon would restore the quorum.
-      if configuration.avoidsSlowNodes, let record = MasterRecord(replies[1]), record.isVoteOnly {
-        (report.settings["quorum"], report.quorumRefusal) = ("\(record.quorum)", nil)
+      if configuration.avoidsSlowNodes, let record, record.isVoteOnly {
+        collector.server.settings["quorum"] = "\(record.quorum)"
+        collector.server.quorumRefusal = nil
       }
       // A server that does not monitor the master has its own finding.
-      guard report.settingsRefusal == nil else { return report }
-      let user = configuration.sentinelCredentials()?.username ?? "default"
-      report.info["acl-user"] = user
-      report.deniedPermissions = try await deniedPermissions(
-        of: permissions.filter(\.isForSentinels), user: user,
-        Dialer(sentinel: address, .operators, configuration, group))
-    } catch {
-      report.failure = error.failure.reason
-      report.readCertificate(
-        end: await refusedCertificateEnd(error, address, configuration.sentinelTLS))
+      guard collector.server.settingsRefusal == nil else { return }
+      try await collector.readDenied(of: permissions, isSentinel: true)
     }
-    return report
   }
 
   func ask(
     node address: NodeAddress, besides others: [NodeAddress], _ permissions: [Permission],
     _ known: DeploymentFacts
   ) async -> DeploymentFacts.Server {
-    var report = DeploymentFacts.Server(address)
-    let queries = (Self.parameters + Doctor.lazyFreeParameters).map { ["CONFIG", "GET", $0] }
+    let dialer = Dialer(node: address, .operators, configuration, group)
     let user = configuration.redisCredentials()?.username ?? "default"
-    let trials = Self.trials(as: user)
-    let defaultUser = DefaultUserTrial(user: user)
-    let basics: [[String]] = [["INFO"], ["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]]
-    let asked = HostClock.wallMilliseconds
-    do {
-      let (replies, end) = try await ask(
-        Dialer(node: address, .operators, configuration, group),
-        basics + queries + defaultUser.commands + trials)
-      report.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
-      report.readCertificate(end: end)
-      if case .error = replies[1] {
+    let basics: [[String]] = [["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]]
+    return await collect(dialer, user: user, configuration.redisTLS) {
+      (collector) async throws(ConnectionError) in
+      let replies = try await collector.readNode(
+        isCluster: known.cluster != nil, extra: basics + Self.trials(as: user))
+      try await collector.readDenied(of: permissions, isSentinel: false)
+      var report = collector.server
+      if case .error = replies[0] {
         report.info["acl-user"] = configuration.redisCredentials()?.username
       } else {
-        report.info["acl-user"] = replies[1].text
+        report.info["acl-user"] = replies[0].text
       }
-      let master = replies[2].dictionary?.compactMapValues(\.text) ?? [:]
+      let master = replies[1].dictionary?.compactMapValues(\.text) ?? [:]
       report.hasMasterPassword = master["masterauth"].map { !$0.isEmpty }
       if let password = master["masterauth"], !password.isEmpty {
         let login = [master["masteruser"] ?? "", password].filter { !$0.isEmpty }
         report.masterPasswordRefusal = await masterPasswordRefusal(login, at: others)
       }
-      report.mayDefaultUserWrite = defaultUser.mayWrite(Array(replies.dropLast(trials.count)))
-      for reply in replies.dropFirst(basics.count).prefix(queries.count) {
-        for (key, value) in reply.dictionary ?? [:] { report.settings[key] = value.text }
-        if case .error(let text) = reply { report.settingsRefusal = text }
-      }
-      report.completeSettingsFromInfo()
       report.isOpen = await isOpen(address)
-      report.readPermissions(Array(replies.suffix(trials.count)))
-      report.deniedPermissions = try await deniedPermissions(
-        of: permissions.filter { !$0.isForSentinels }, user: user,
-        Dialer(node: address, .operators, configuration, group))
-      let dialer = Dialer(node: address, .operators, configuration, group)
+      report.readPermissions(Array(replies.dropFirst(basics.count)))
       if report.permissionsNotAsked == nil {
         report.deniedToApps = try await deniedToApps(known, user: user, dialer)
       } else {
         let answer = try? await ask(dialer, Self.neededCommands.map { ["COMMAND", "INFO", $0] })
         report.readCommands(answer?.replies ?? [])
       }
-    } catch {
-      report.failure = error.failure.reason
-      report.readCertificate(
-        end: await refusedCertificateEnd(error, address, configuration.redisTLS))
+      collector.server = report
     }
-    return report
   }
 
   /// Whether a node answers without a password; nil if unknown.

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Failover
+import Platform
+import RESP
+
+/// Asks one server for the facts that both doctor and `holdfast init` need. It changes nothing.
+package struct FactCollector<Failure: Error> {
+  /// Parameters of Redis that matter for failovers and sessions; none of them is a secret.
+  private static var parameters: [String] {
+    [
+      "maxmemory", "maxmemory-policy", "save", "appendonly", "min-replicas-to-write",
+      "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
+      "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
+      "client-query-buffer-limit", GuardMark.parameter,
+    ] + Doctor.lazyFreeParameters
+  }
+
+  package var server: DeploymentFacts.Server
+  private let user: String
+  private let ask: ([[String]]) async throws(Failure) -> [RESPValue]
+
+  /// - Parameter ask: Sends commands as `user`, on one connection.
+  package init(
+    _ address: NodeAddress, user: String,
+    ask: @escaping ([[String]]) async throws(Failure) -> [RESPValue]
+  ) {
+    self.server = DeploymentFacts.Server(address)
+    self.user = user
+    self.ask = ask
+  }
+
+  @discardableResult
+  package mutating func readSentinel(masterName: String) async throws(Failure) -> MasterRecord? {
+    // One connection for all, because an address may lead to several sentinels.
+    let replies = try await askWithInfo([
+      ["SENTINEL", "MASTER", masterName], ["SENTINEL", "CKQUORUM", masterName],
+      ["SENTINEL", "MYID"],
+    ])
+    server.info["role"] = "sentinel"
+    server.readSettings(replies[0])
+    if case .error(let text) = replies[1] { server.quorumRefusal = text }
+    if case .bulk = replies[2] { server.sentinelID = replies[2].text }
+    return MasterRecord(replies[0])
+  }
+
+  /// Returns the replies to the `extra` commands.
+  @discardableResult
+  package mutating func readNode(isCluster: Bool, extra: [[String]] = []) async throws(Failure)
+    -> [RESPValue]
+  {
+    let names: [String] = Self.parameters + (isCluster ? ClusterFacts.parameters : [])
+    let queries: [[String]] = names.map { ["CONFIG", "GET", $0] }
+    let trial = DefaultUserTrial(user: user)
+    let replies = try await askWithInfo(extra + queries + trial.commands)
+    for reply in replies.dropFirst(extra.count).prefix(queries.count) { server.readSettings(reply) }
+    server.completeSettingsFromInfo()
+    server.mayDefaultUserWrite = trial.mayWrite(replies)
+    return Array(replies.prefix(extra.count))
+  }
+
+  /// Tries those of the permissions that apply to this kind of server.
+  package mutating func readDenied(of permissions: [Permission], isSentinel: Bool)
+    async throws(Failure)
+  {
+    server.info["acl-user"] = user
+    server.deniedPermissions = try await PermissionTrials.deniedPermissions(
+      of: permissions.filter { $0.isForSentinels == isSentinel }, user: user, ask: ask)
+  }
+
+  private mutating func askWithInfo(_ commands: [[String]]) async throws(Failure) -> [RESPValue] {
+    let asked = HostClock.wallMilliseconds
+    let replies = try await ask([["INFO"]] + commands)
+    server.readInfo(replies[0], asked: asked, now: HostClock.wallMilliseconds)
+    return Array(replies.dropFirst())
+  }
+}
+
+/// Runs `ask` for up to `limit` items at a time, and returns the results in the items' order.
+package func inOrder<Item: Sendable, Answer: Sendable>(
+  _ items: [Item], limit: Int = .max, _ ask: @escaping @Sendable (Item) async -> Answer
+) async -> [Answer] {
+  await withTaskGroup(of: (Int, Answer).self) { tasks in
+    var answers: [(Int, Answer)] = []
+    for (index, item) in items.enumerated() {
+      if index >= limit, let answer = await tasks.next() { answers.append(answer) }
+      tasks.addTask { (index, await ask(item)) }
+    }
+    for await answer in tasks { answers.append(answer) }
+    return answers.sorted { $0.0 < $1.0 }.map(\.1)
+  }
+}
