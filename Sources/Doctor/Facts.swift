@@ -11,6 +11,8 @@ package struct DeploymentFacts: Sendable, Equatable {
     package var port: Int
     /// Why it gave no answer; nil where it answered.
     package var failure: String?
+    /// Whether `holdfast guard start` answers on its port instead.
+    package var isHeldByGuard = false
     /// The lines of `INFO`.
     package var info: [String: String] = [:]
     /// A node's `CONFIG GET`, or what a sentinel's `SENTINEL MASTER` says.
@@ -28,6 +30,8 @@ package struct DeploymentFacts: Sendable, Equatable {
     /// Whether a node lets the daemon's user, and so every app's scripts, publish on the channel of
     /// sentinels; nil if unknown.
     package var mayPublishAsSentinel: Bool?
+    /// Whether a node denies `CONFIG REWRITE` to the daemon's user.
+    package var deniesConfigRewrite = false
     /// Whether the ACL rules of a node's default user allow writes; nil if unknown.
     package var mayDefaultUserWrite: Bool?
     /// A sentinel's `SENTINEL MYID`.
@@ -257,7 +261,7 @@ package struct DeploymentFacts: Sendable, Equatable {
   var reachableSentinels: [Server] { sentinels.filter { $0.failure == nil } }
   var isSentinelMajorityReachable: Bool { reachableSentinels.count * 2 > sentinels.count }
   /// The sentinels that reach too few of their peers. A quorum above their number is another fault.
-  var isolatedSentinels: [Server] {
+  package var isolatedSentinels: [Server] {
     reachableSentinels.filter {
       $0.quorumRefusal?.hasPrefix("NOQUORUM ") ?? false
         && $0.number("quorum") ?? 0 <= Int64(sentinels.count)

@@ -47,6 +47,12 @@ extension Doctor {
         )
       }
       guard !isReplaced else { return nil }
+      if node.isHeldByGuard {
+        return Finding(
+          .warning, "node-unreachable", node.address, "its guard is waiting to start Redis",
+          "Start the shard's other hosts. The journal of the node's unit gives the reason for the "
+            + "wait. See guides/cold-start.md in the manual.")
+      }
       let risk =
         if facts.masterName == nil {
           ""
@@ -109,11 +115,7 @@ extension Doctor {
 
   private static let saving: Check = { facts in
     facts.reachableNodes.compactMap { node in
-      let failed = [
-        ("rdb_last_bgsave_status", "the last BGSAVE failed"),
-        ("aof_last_bgrewrite_status", "the last rewrite of the append-only file failed"),
-        ("aof_last_write_status", "the append-only file cannot be written"),
-      ].filter { node.info[$0.0].map { $0 != "ok" } ?? false }.map(\.1)
+      let failed = node.diskErrors
       guard !failed.isEmpty else { return nil }
       let canSwitch = node.role == "master" && (facts.masterName != nil || facts.cluster != nil)
       let shard = facts.cluster == nil ? "" : " --master \(node.address)"

@@ -3,7 +3,7 @@ import Failover
 
 // Whether a master that restarts with older data could overwrite its replicas.
 extension Doctor {
-  static let restartChecks: [Check] = [skippedTransactions, unguardedNodes]
+  static let restartChecks: [Check] = [skippedTransactions, unguardedNodes, unsavedRole]
 
   private static let skippedTransactions: Check = { facts in
     facts.reachableNodes.filter { $0.transactionReplay == .skipped }.map { node in
@@ -17,16 +17,42 @@ extension Doctor {
 
   private static let unguardedNodes: Check = { facts in
     guard facts.kind != .single else { return [] }
-    return facts.reachableNodes.compactMap { node in
-      guard let title = node.settings[GuardMark.parameter],
-        let microseconds = node.infoNumber("server_time_usec"),
-        let uptime = node.infoNumber("uptime_in_seconds").flatMap({ UInt32(exactly: $0) }),
-        !GuardMark.isCurrent(in: title, startedAt: microseconds / 1_000_000 - Int64(uptime))
-      else { return nil }
-      return Finding(
+    return facts.reachableNodes.filter { $0.isGuarded == false }.map { node in
+      Finding(
         .advice, "node-unguarded", node.address, "Redis was started without `holdfast guard`",
-        "A master that restarts can overwrite its replicas with older data. Install the guard, "
-          + "and restart one node at a time. See guides/guard.md in the manual.")
+        "A master that restarts can overwrite its replicas with older data. Run `holdfast guard "
+          + "install`, and restart one node at a time. See guides/guard.md in the manual.")
     }
+  }
+
+  /// A guard corrects the role in the file before the node starts.
+  private static let unsavedRole: Check = { facts in
+    guard facts.kind == .sentinel else { return [] }
+    return facts.reachableNodes.filter { $0.deniesConfigRewrite && $0.isGuarded != true }.map {
+      Finding(
+        .advice, "rewrite-denied", $0.address,
+        "Holdfast cannot run CONFIG REWRITE, so after a switchover the old master may restart as "
+          + "a master", grant(["+config|rewrite"], at: $0))
+    }
+  }
+}
+
+extension DeploymentFacts.Server {
+  /// Whether the guard ran before the node started; nil if unknown.
+  package var isGuarded: Bool? {
+    guard let title = settings[GuardMark.parameter],
+      let microseconds = infoNumber("server_time_usec"),
+      let uptime = infoNumber("uptime_in_seconds").flatMap({ UInt32(exactly: $0) })
+    else { return nil }
+    return GuardMark.isCurrent(in: title, startedAt: microseconds / 1_000_000 - Int64(uptime))
+  }
+
+  package var diskErrors: [String] {
+    let errors: [(field: String, text: String)] = [
+      ("rdb_last_bgsave_status", "the last BGSAVE failed"),
+      ("aof_last_bgrewrite_status", "the last rewrite of the append-only file failed"),
+      ("aof_last_write_status", "the append-only file cannot be written"),
+    ]
+    return errors.filter { info[$0.field] ?? "ok" != "ok" }.map(\.text)
   }
 }

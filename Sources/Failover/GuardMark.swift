@@ -7,6 +7,8 @@
 package enum GuardMark {
   package static let parameter = "proc-title-template"
   package static let prefix = "holdfast-guard@"
+  /// The only command that a waiting guard answers on its node's port.
+  package static let beaconCommand = "HOLDFAST.GUARD"
   /// The time has a fixed width, so that it can be overwritten in place.
   package static let digitCount = 10
   private static let startSecondsMax: Int64 = 120

@@ -43,6 +43,8 @@ extension DeploymentFacts.Server {
         // Redis checks the command first, and the user need not have access to the trial's key.
         if reply.text?.hasSuffix("'\(TopologyMonitor.trialKey)' key") == true { continue }
         missing.append(need.name)
+      } else if need.command == ["CONFIG", "REWRITE"] {
+        deniesConfigRewrite = reply.text != "OK"
       }
     }
     (missingPermissions, absentCommands) = (missing, absent)
@@ -203,7 +205,7 @@ extension TopologyMonitor {
     let dialer = Dialer(node: address, .operators, configuration, group)
     let user = configuration.redisCredentials()?.username ?? "default"
     let basics: [[String]] = [["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]]
-    return await collect(dialer, user: user, configuration.redisTLS) {
+    var node = await collect(dialer, user: user, configuration.redisTLS) {
       (collector) async throws(ConnectionError) in
       let replies = try await collector.readNode(
         isCluster: known.cluster != nil, extra: basics + Self.trials(as: user))
@@ -230,6 +232,20 @@ extension TopologyMonitor {
       }
       collector.server = report
     }
+    // A second timeout would only delay the report.
+    if let failure = node.failure, failure != ProbeFailure.timedOut.reason {
+      node.isHeldByGuard = await isHeldByGuard(address)
+    }
+    return node
+  }
+
+  /// A waiting guard closes a connection that sends anything else first, even a login.
+  private func isHeldByGuard(_ address: NodeAddress) async -> Bool {
+    var probe = ServerProbe(
+      credentials: nil, tls: configuration.redisTLS, names: configuration.names)
+    probe.timeoutMilliseconds = ServerLinks.replyMilliseconds
+    let replies = try? await probe.ask([[GuardMark.beaconCommand]], at: address)
+    return replies?.first?.dictionary != nil
   }
 
   /// Whether a node answers without a password; nil if unknown.

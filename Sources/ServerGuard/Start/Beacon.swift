@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// What a waiting guard tells the other guards of its shard. Guards of different releases exchange
 /// it, so fields may only be added.
 struct Beacon: Equatable, Sendable {
-  static let command = "HOLDFAST.GUARD"
+  static let command = GuardMark.beaconCommand
 
   let disk: DiskState
   /// On a cluster, the shard's lines of `nodes.conf`.
