@@ -81,7 +81,7 @@ package final class TopologyMonitor: Sendable {
       let placements = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
       let restrictions = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
       tasks.addTask { await self.placeMasters(at: placements.stream) }
-      tasks.addTask { await self.restrictLossySentinel(at: restrictions.stream) }
+      tasks.addTask { await self.restrictSickSentinel(at: restrictions.stream) }
       var notifiedAt = Int64.min / 2
       for await _ in inbox.signals {
         if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stalled(&tasks) }

@@ -23,7 +23,7 @@ extension JournalEvent {
     self.init(
       .nodeSpeedChanged,
       isVoteOnly
-        ? "raised the quorum of sentinel \(sentinel), whose host loses packets, so that it only votes"
+        ? "raised the quorum of sentinel \(sentinel), whose host has a slow node, so that it only votes"
         : "restored the quorum of sentinel \(sentinel)",
       priority: .notice, fields: [("HOLDFAST_SENTINEL", "\(sentinel)")])
   }

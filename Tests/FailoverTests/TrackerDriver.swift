@@ -44,6 +44,8 @@ struct TrackerDriver {
   /// As the sentinels have it.
   var downAfterMilliseconds: Int64 = 0
   var quorum = 2
+  /// The number of the sentinel whose quorum is raised.
+  var voteOnlySentinel: Int?
   var silentMilliseconds: Int64 = 0
   var failoverTimeoutMilliseconds = MasterRecord.usualFailoverTimeoutMilliseconds
   var commanded: [(sentinel: NodeAddress, master: NodeAddress)] = []
@@ -134,10 +136,11 @@ struct TrackerDriver {
     flags: InstanceFlags = [], state: String? = nil,
     peers: [PeerSentinel]? = nil, replicas: [ReplicaRecord]? = nil
   ) {
-    let record = MasterRecord(
+    var record = MasterRecord(
       configEpoch: epoch, flags: flags, failoverState: state, quorum: quorum, otherSentinels: 2,
       downAfterMilliseconds: downAfterMilliseconds, silentMilliseconds: silentMilliseconds,
       failoverTimeoutMilliseconds: failoverTimeoutMilliseconds, runID: runID)
+    record.isVoteOnly = number == voteOnlySentinel
     now += 1
     send(
       .sentinelPolled(

@@ -21,8 +21,7 @@ struct VoteOnlySentinelTests {
         now += 1000
         let seen = sentinels
         for (daemon, host) in hosts.enumerated() {
-          var speeds = NodeSpeeds(slow: host.map { [NodeAddress(host: "h\($0)", port: 1)] } ?? [])
-          speeds.lossy = speeds.slow
+          let speeds = NodeSpeeds(slow: host.map { [NodeAddress(host: "h\($0)", port: 1)] } ?? [])
           guard case .set(let address, let isOn) = daemons[daemon].decide(seen, speeds, now: now),
             let index = sentinels.firstIndex(where: { $0.address == address })
           else { continue }
@@ -46,6 +45,14 @@ struct VoteOnlySentinelTests {
       site.run(blaming: [nil], seconds: 10)
       #expect(site.restricted == [], "seed \(seed)")
     }
+  }
+
+  @Test(arguments: [false, true]) func aSuspicionSufficesUnderPacketLoss(isLossy: Bool) {
+    var (site, speeds) = (Site(), NodeSpeeds(suspected: [NodeAddress(host: "h0", port: 1)]))
+    speeds.lossy = isLossy ? speeds.suspected : []
+    let sentinels = site.sentinels
+    let decision = site.daemons[0].decide(sentinels, speeds, now: 0)
+    #expect(decision == (isLossy ? .set(sentinels[0].address, isVoteOnly: true) : .stay))
   }
 
   @Test func twoOtherSentinelsMustAnswer() {

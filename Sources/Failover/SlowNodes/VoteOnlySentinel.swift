@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Decides when the sentinel on a lossy host may only vote, and when it may lead again. Pure.
+/// Decides when the sentinel on a sick host may only vote, and when it may lead again. Pure.
 ///
 /// As a leader, it would pass over the healthy replica if one reply to `INFO` were late, and
 /// promote the slow one (`sentinel.c`, `sentinelSelectSlave`). With a quorum that it cannot reach,
@@ -28,7 +28,8 @@ package struct VoteOnlySentinel: Sendable {
     let restricted = own.filter(\.isVoteOnly).sorted { $0.id ?? "" < $1.id ?? "" }
     let since = healthySince.take() ?? now
     guard let first = restricted.first else {
-      let hosts = Set(speeds.slow.intersection(speeds.lossy).map(\.host))
+      // Under heavy packet loss, writes leave a replica out as unreachable before it is marked.
+      let hosts = Set(speeds.avoided.union(speeds.suspected.intersection(speeds.lossy)).map(\.host))
       let sick = own.filter { hosts.contains($0.address.host) }
       guard let target = sick.first, sick.count == 1,
         own.count(where: { $0.isReachable && $0.id != target.id }) >= 2
@@ -40,7 +41,7 @@ package struct VoteOnlySentinel: Sendable {
       return restricted.last(where: \.isReachable).map { .set($0.address, isVoteOnly: false) }
         ?? .stay
     }
-    let hosts = Set(speeds.slow.union(speeds.lossy).map(\.host))
+    let hosts = Set(speeds.possiblyAvoided.union(speeds.lossy).map(\.host))
     guard first.isReachable, !restricted.contains(where: { hosts.contains($0.address.host) }) else {
       return .stay
     }
@@ -51,13 +52,21 @@ package struct VoteOnlySentinel: Sendable {
 }
 
 extension TrackerInput {
-  /// The slow replicas that writes need not wait for; none while a lossy sentinel may lead. If no
-  /// sentinel has a lossy host's name, one may still run there under another.
+  /// The slow replicas that writes need not wait for; none while a sick host's sentinel may lead.
+  /// This host cannot see packet loss between the servers, so every slow node's host counts.
   var avoidedReplicas: Set<NodeAddress> {
-    let isSafe = speeds.lossy.allSatisfy { node in
+    let isSafe = speeds.avoided.union(speeds.lossy).allSatisfy { node in
       let local = sentinels.own.filter { $0.address.host == node.host }
-      return !local.isEmpty && local.allSatisfy(\.isVoteOnly)
+      // If the host has no sentinel of its own by name, one may still run there under another.
+      return local.count == 1 ? local[0].isVoteOnly : !speeds.lossy.contains(node)
     }
     return isSafe ? speeds.avoided : []
+  }
+
+  /// Whether some host's writes may not have waited for this replica. A restricted sentinel shows
+  /// that even to a host that has not noticed the replica's delays.
+  func mayBeAvoided(_ replica: NodeAddress) -> Bool {
+    speeds.possiblyAvoided.contains(replica)
+      || sentinels.own.contains { $0.isVoteOnly && $0.address.host == replica.host }
   }
 }

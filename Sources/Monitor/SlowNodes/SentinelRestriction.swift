@@ -8,7 +8,7 @@ extension TopologyMonitor {
   private static let restrictionRetryMilliseconds: Int64 = 5000
 
   /// Decides once for each of the loop's `iterations`.
-  func restrictLossySentinel(at iterations: AsyncStream<Void>) async {
+  func restrictSickSentinel(at iterations: AsyncStream<Void>) async {
     guard configuration.avoidsSlowNodes, case .sentinels(_, let name) = configuration.mode else {
       return
     }

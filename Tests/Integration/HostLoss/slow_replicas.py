@@ -35,6 +35,12 @@ def _is_acknowledged_without(replica: Server, lab: HostLab, app: App) -> bool:
     return bool(listed[replica.host] <= before)
 
 
+def _quorum(lab: HostLab, host: str) -> int:
+    sentinel, = (each for each in lab.seeds if each.host == host)
+    fields = sentinel.ask("SENTINEL", "MASTER", topology.MASTER_NAME)
+    return int(fields[fields.index(b"quorum") + 1])
+
+
 def throttled(lab: HostLab, settings: list[str]) -> Symptoms:
     """Two daemons name the replica and stop waiting for it. The master then dies, and no write is lost."""
     apps, replica = start_apps(lab, settings, settings), lab.shards[0][1]
@@ -42,6 +48,7 @@ def throttled(lab: HostLab, settings: list[str]) -> Symptoms:
     with replica.throttled():
         for app in apps:
             _wait_until_named(app, replica)
+        wait_for_writes(apps, 2 * CALM_SECONDS)
         # Without the setting, a write can still overtake the replica right after the servers have seen it lag.
         if sum(_is_acknowledged_without(replica, lab, apps[0]) for _ in range(WRITE_COUNT)) < WRITE_COUNT / 4:
             return {AWAITED: replica.name}
@@ -79,16 +86,10 @@ def lossy_leader(lab: HostLab, settings: list[str]) -> Symptoms:
 def lossy_voter(lab: HostLab, settings: list[str]) -> Symptoms:
     """The lossy sentinel only votes, so writes can skip its replica. It gets its quorum back when its host recovers."""
     apps, (_, lossy, healthy) = start_apps(lab, settings, settings, interval=0.1), lab.shards[0]
-    sentinel, = (each for each in lab.seeds if each.host == lossy.host)
-
-    def quorum() -> int:
-        fields = sentinel.ask("SENTINEL", "MASTER", topology.MASTER_NAME)
-        return int(fields[fields.index(b"quorum") + 1])
-
-    began, configured = time.monotonic(), quorum()
+    began, configured = time.monotonic(), _quorum(lab, lossy.host)
     lab.network.drop_packets(10, f"ip daddr {lossy.host}")
     _wait_until_named(apps[0], lossy)
-    poll("a quorum that the sentinel cannot reach", lambda: quorum() > len(lab.seeds), 0.2)
+    poll("a quorum that the sentinel cannot reach", lambda: _quorum(lab, lossy.host) > len(lab.seeds), 0.2)
     lab.network.end_drops()
     wait_for_writes(apps, 2 * CALM_SECONDS)
     expect("quorum" not in str(apps[0].call("HOLDFAST.DOCTOR")), "doctor objects to the raised quorum")
@@ -101,18 +102,19 @@ def lossy_voter(lab: HostLab, settings: list[str]) -> Symptoms:
     poll("the healthy replica's promotion", lambda: healthy.ask("ROLE")[0] == b"master", 0.05)
     lab.network.end_drops()
     lab.set_sentinel_polling()
-    poll("the configured quorum", lambda: quorum() == configured, 0.5, 120)
+    poll("the configured quorum", lambda: _quorum(lab, lossy.host) == configured, 0.5, 120)
     return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=began)
 
 
 def cut_from_master(lab: HostLab, settings: list[str]) -> Symptoms:
-    """Only the path between the master and one replica fails."""
+    """Only the path between the master and one replica fails. Its sentinel must not lead once writes skip it."""
     apps, replica = start_apps(lab, settings), lab.shards[0][1]
     lab.set_sentinel_polling(info_milliseconds=INFO_MILLISECONDS)
     began = time.monotonic()
     lab.network.cut([replica.host], [MASTER_HOST])
     if not apps[0].write_once().is_acknowledged:
         return {AWAITED: replica.name}
+    expect(_quorum(lab, replica.host) > len(lab.seeds), "writes skip a replica whose sentinel can lead")
     _wait_until_named(apps[0], replica)
     lab.network.heal()
     return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=0, since=began)

@@ -117,7 +117,6 @@ struct FailoverConditions {
       return "a replica with replica-announced no cannot be checked"
     }
     if selection.candidates.isEmpty { return "no replica can be promoted" }
-    let avoided = input.speeds.possiblyAvoided
     for replica in selection.candidates {
       guard let identity = input.nodes.identity(of: replica, since: since) else {
         return "replica \(replica) is unreachable"
@@ -128,7 +127,7 @@ struct FailoverConditions {
       }
       guard identity.role == "slave", !master.replicationID.isEmpty,
         identity.replicationID == master.replicationID,
-        identity.offset >= master.offset || cause == .restart && avoided.contains(replica)
+        identity.offset >= master.offset || cause == .restart && input.mayBeAvoided(replica)
       else { return "replica \(replica) is missing writes" }
       if selection.isReportedAsMaster(replica) {
         return "a sentinel still lists replica \(replica) as a master, and might demote it"
@@ -148,16 +147,13 @@ struct FailoverConditions {
     if cause == .diskError { offsets = offsets.mapValues { min($0, master.offset) } }
     // A wrong prediction would lose the acknowledged writes that a slow replica lacks.
     let highest = offsets.values.max() ?? 0
-    if cause != .restart,
-      let slow = selection.possible.first(where: {
-        avoided.contains($0) && offsets[$0] ?? .max < highest
-      })
-    {
+    let slow = selection.possible.first { input.mayBeAvoided($0) && offsets[$0] ?? .max < highest }
+    if cause != .restart, let slow {
       return "replica \(slow) is slow, and may be missing acknowledged writes"
     }
     // A busy master often leaves its last write on only one replica.
     var expected = selection
-    if areReplicasPrompt(Array(offsets.keys), input) {
+    if slow == nil, areReplicasPrompt(Array(offsets.keys), input) {
       expected = ReplicaSelection(input, refreshedTo: offsets, since: since)
     }
     return expected.laggingChoice(offsets: offsets).map {

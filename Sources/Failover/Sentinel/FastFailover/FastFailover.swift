@@ -232,7 +232,8 @@ struct FastFailover {
 
   /// All hosts ask the sentinel with the lowest MYID, because two leaders may promote two nodes. A
   /// host that cannot reach it waits before it asks the next one, unless it runs on `lostHost` or
-  /// the other sentinels have reported it as disconnected `since` the fault began.
+  /// the other sentinels have reported it as disconnected `since` the fault began. A
+  /// ``VoteOnlySentinel`` is skipped, because a forced failover ignores its quorum.
   private static func sentinelToAsk(
     _ input: TrackerInput, waited: Int64, since: Int64, lostHost: NodeAddress? = nil,
     isAnswering: (SentinelRecord) -> Bool = \.isReachable
@@ -242,6 +243,7 @@ struct FastFailover {
     for id in input.sentinels.knownIDs.sorted() {
       let records = input.sentinels.records.filter { $0.id == id }
       if let record = records.first(where: isAnswering) {
+        if record.isVoteOnly { continue }
         return waited >= delay ? (record, id) : nil
       }
       let addresses = records.map(\.address) + peers.filter { $0.id == id }.map(\.address)
