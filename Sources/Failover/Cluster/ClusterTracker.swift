@@ -55,6 +55,7 @@ package struct ClusterTracker: Sendable {
   private(set) var fastFailover = ClusterFastFailover()
   private(set) var silentHosts = SilentHosts()
   private var speeds = NodeSpeeds()
+  private var outlook = ElectionOutlook()
   private var halfOpen = HalfOpenSlots()
   private var scheduler: ClusterScheduler
   private var heardMilliseconds = Int64.min
@@ -113,10 +114,14 @@ package struct ClusterTracker: Sendable {
     let vacancy = isLost ? joinIfPossible(now, &notes) : nil
 
     silentHosts.prune(at: now) { [view] address in view.shards.contains { $0.address == address } }
+    if case .answered(_, let reply) = event, reply.topology != nil {
+      outlook.update(ClusterInput(members: members, table: table, now: now), probes)
+    }
     // The view goes first: workers must not wait for the log.
     let input = ClusterInput(
-      members: members, table: table, now: now, silentMasters: silentHosts.addresses, speeds: speeds
-    )
+      members: members, table: table, now: now, silentMasters: silentHosts.addresses,
+      speeds: speeds,
+      outlook: outlook)
     var actions = publish(input, vacancy: vacancy, &notes)
     logQuorum(input, &notes)
     let keeper = maintenanceKeeper

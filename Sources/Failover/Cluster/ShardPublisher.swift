@@ -94,7 +94,7 @@ struct ShardPublisher {
       input.confirmingVotes(for: shard, probes)
     }
     let replicas = ShardReplicas(
-      of: master, followers, probes, absentReplicas, slow: input.speeds.avoided)
+      of: master, followers, probes, absentReplicas, slow: input.avoidedReplicas(of: master))
     view.shardReplicas = replicas
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)

@@ -186,6 +186,7 @@ struct ClusterInput {
   /// The masters whose hosts are silent.
   var silentMasters: Set<NodeAddress> = []
   var speeds = NodeSpeeds()
+  var outlook = ElectionOutlook()
 
   func followers(of shard: ShardTable.Shard) -> [ClusterMember] {
     shard.followerIDs.compactMap { members[$0] }

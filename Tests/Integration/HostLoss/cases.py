@@ -111,7 +111,9 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "lost replica", Case(lost_replica, plain)
     sick = {"slow replica": Case(
         slow_replicas.throttled, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))}
-    if not plain.is_cluster:
+    if plain.is_cluster:
+        yield "barred sibling", Case(slow_replicas.barred_sibling, sick["slow replica"].setup)
+    else:
         sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
         for name, lossy in ("leader", slow_replicas.lossy_leader), ("voter", slow_replicas.lossy_voter):
             yield f"lossy {name}", Case(lossy, replace(sick["slow replica"].setup, uses_acls=True))

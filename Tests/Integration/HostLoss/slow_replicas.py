@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks of a replica that is sick, but not dead."""
+import signal
 import time
 
 from apps import CALM_SECONDS, App, clients_of, start_apps, stop_and_check, wait_for_writes
@@ -16,6 +17,10 @@ AWAITED = "writes wait for the sick replica"
 WRITE_COUNT = 20
 # Longer than any case, so that the sentinels never record the lag.
 INFO_MILLISECONDS = 600_000
+# A cluster's replica stands for election once in this time. A new daemon cannot know whether it just has.
+BARRED_SECONDS = 4 * topology.SERVER_TIMEOUT_MILLISECONDS / 1000
+# Less than the lag at which any replica leaves a cluster's in-sync set.
+BRIEF_LAG_SECONDS = 0.1
 
 
 def _wait_until_named(app: App, node: Server) -> None:
@@ -48,13 +53,36 @@ def throttled(lab: HostLab, settings: list[str]) -> Symptoms:
     with replica.throttled():
         for app in apps:
             _wait_until_named(app, replica)
-        wait_for_writes(apps, 2 * CALM_SECONDS)
+        barred = began + BARRED_SECONDS - time.monotonic() if lab.setup.is_cluster else 0
+        wait_for_writes(apps, max(barred, 2 * CALM_SECONDS))
         # Without the setting, a write can still overtake the replica right after the servers have seen it lag.
         if sum(_is_acknowledged_without(replica, lab, apps[0]) for _ in range(WRITE_COUNT)) < WRITE_COUNT / 4:
             return {AWAITED: replica.name}
         lab.first_master.kill()
         wait_for_writes(apps, CALM_SECONDS)
     return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=began)
+
+
+def barred_sibling(lab: HostLab, settings: list[str]) -> Symptoms:
+    """A cluster's healthy replica has just stood for election, so the slow one wins, and needs every write."""
+    apps, (master, slow, healthy) = start_apps(lab, settings), lab.shards[0]
+    began = time.monotonic()
+    with slow.throttled():
+        wait_for_writes(apps, BARRED_SECONDS)
+        _wait_until_named(apps[0], slow)
+    for node, other in (healthy, master), (master, healthy):
+        node.ask("CLUSTER", "FAILOVER")
+        other.wait_for_info("role:slave", "master_link_status:up")
+        wait_for_writes(apps, 2 * CALM_SECONDS)
+    apps[0].stop_writing()
+    lab.network.cut([slow.host], [MASTER_HOST])
+    apps[0].write_in_background().join(BRIEF_LAG_SECONDS)
+    master.process.send_signal(signal.SIGSTOP)
+    lab.isolate(MASTER_HOST)
+    poll("a promotion", lambda: b"master" in (slow.ask("ROLE")[0], healthy.ask("ROLE")[0]), 0.1, 60)
+    master.kill()
+    # The last write may time out during the election, so only the data is judged.
+    return oracle.symptoms(stop_and_check(lab, apps), [], crashes=1, since=began)
 
 
 def lossy_leader(lab: HostLab, settings: list[str]) -> Symptoms:

@@ -7,7 +7,7 @@
 /// stand again for twice as long, which would prolong the outage.
 struct VoteCooldown {
   /// For the recommended timeout. Holdfast's user may not be allowed to read the actual one.
-  private static let milliseconds: Int64 = 10_000
+  static let milliseconds: Int64 = 10_000
 
   private var masterIDs: [String] = []
   private var replacedAt: [String: Int64] = [:]
