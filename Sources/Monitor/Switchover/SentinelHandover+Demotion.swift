@@ -4,6 +4,15 @@ import RESP
 
 // The steps after the request. If any of them fails, Sentinel performs it later.
 extension SentinelHandover {
+  private enum Progress {
+    case requested
+    /// These replicas follow the selected one, which is not a master yet.
+    case chained([ServerLink])
+    case demoted
+
+    var isDemoted: Bool { if case .demoted = self { true } else { false } }
+  }
+
   /// Daemons stop sending writes when the leader announces its failover. This lets their last
   /// writes finish, and ends before the leader's third tick promotes a replica.
   private static let fenceTime = Duration.milliseconds(50)
@@ -14,19 +23,30 @@ extension SentinelHandover {
   @discardableResult
   package mutating func finish(until deadline: ContinuousClock.Instant) async throws -> NodeAddress
   {
-    var chained: [ServerLink]?
+    var progress = Progress.requested
+    let result: Result<NodeAddress, any Error>
     do {
-      return try await awaitPromotion(until: deadline, &chained)
+      result = .success(try await awaitPromotion(until: deadline, &progress))
     } catch {
-      let former = facts.leader.master ?? site.master
-      for replica in chained ?? [] { _ = try? await replica.ask([Self.replicaOf(former)]) }
-      throw error
+      result = .failure(error)
     }
+    switch (progress, result) {
+    case (.chained(let replicas), .failure): await giveBack(replicas)
+    case (.demoted, _) where purpose != .nodeStop: try await completeDemotion()
+    default: break
+    }
+    return try result.get()
   }
 
-  /// - Parameter chained: The replicas to give back to the old master if no node is promoted.
+  /// A master that has restarted could erase the replicas. This link ends with its process.
+  private func giveBack(_ replicas: [ServerLink]) async {
+    guard (try? await master.inspect())?.node.identity.isMaster == true else { return }
+    let command: [String] = Self.replicaOf(facts.leader.master ?? site.master)
+    for replica in replicas { _ = try? await replica.ask([command]) }
+  }
+
   private mutating func awaitPromotion(
-    until deadline: ContinuousClock.Instant, _ chained: inout [ServerLink]?
+    until deadline: ContinuousClock.Instant, _ progress: inout Progress
   ) async throws -> NodeAddress {
     if !pausesFirst, freeze != .unavailable {
       try await Task.sleep(for: Self.fenceTime)
@@ -34,9 +54,9 @@ extension SentinelHandover {
     }
     // A failover that takes longer is stuck, and must not keep a healthy master paused.
     let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
-    var (link, isFollowed) = (leader, false)
+    var link = leader
     repeat {
-      if !isFollowed, .now < renewalsEnd, let times = writePause, times.isRenewable,
+      if !progress.isDemoted, .now < renewalsEnd, let times = writePause, times.isRenewable,
         freeze == .renewed || times.isExpiring(at: now)
       {
         try? await pause()
@@ -44,14 +64,14 @@ extension SentinelHandover {
       if let poll = try? await link.poll(site.masterName), let named = poll.master {
         let isSeen = named != facts.leader.master
         let selected = poll.replicas?.first { $0.flags.contains(.promoted) }?.address
-        if chained == nil, let selected { chained = await chainReplicas(to: selected) }
-        // This cannot wait for the leader, because the pause may expire first.
-        if !isFollowed, let node = isSeen ? named : selected { isFollowed = await follow(node) }
-        if isFollowed { chained = [] }
-        if isSeen {
-          if isFollowed, purpose != .nodeStop { try await completeDemotion() }
-          return named
+        if case .requested = progress, let selected {
+          progress = .chained(await chainReplicas(to: selected))
         }
+        // This cannot wait for the leader, because the pause may expire first.
+        if !progress.isDemoted, let node = isSeen ? named : selected, await follow(node) {
+          progress = .demoted
+        }
+        if isSeen { return named }
         guard poll.record?.flags.contains(.failoverInProgress) == true else {
           throw FailoverRefusal("sentinel \(link.address) has aborted the failover", isFinal: true)
         }
