@@ -40,9 +40,9 @@ package struct Repointing: Sendable, Equatable {
   /// A partial resync only appends to the replica's data. A full one replaces that data, which may
   /// be the best copy left (`replication.c`, `masterTryPartialResynchronization`).
   package static func whyFullResync(of node: NodeIdentity, from master: NodeIdentity) -> String? {
-    // It already receives the new master's writes, through the demoted one.
-    if !node.replicationID.isEmpty, node.replicationID == master.replicationID { return nil }
-    guard let shared = master.sharedOffset(with: node) else {
+    // It may already receive the new master's writes, through the demoted one.
+    let isFollowing = !node.replicationID.isEmpty && node.replicationID == master.replicationID
+    guard let shared = isFollowing ? node.offset : master.sharedOffset(with: node) else {
       return "the new master has a different replication history"
     }
     if node.offset > shared { return "it is \(node.offset - shared) bytes ahead of the new master" }
