@@ -42,6 +42,8 @@ package struct SlowNodeDetector: Sendable {
     for node in previous { judge(node, now) }
   }
 
+  package func isWatching(_ node: NodeAddress) -> Bool { nodes[node] != nil }
+
   /// Whether to ask a node many times a second, because it or a peer stands out.
   package func needsFrequentSamples(of node: NodeAddress) -> Bool {
     investigated.contains(node) || !investigated.isDisjoint(with: peers[node] ?? [])

@@ -8,8 +8,7 @@ import Synchronization
 final class NodeSampler: Sendable {
   private struct State {
     var detector = SlowNodeDetector()
-    var wanted: Set<NodeAddress> = []
-    /// The nodes that have a task. It ends once its node is no longer wanted.
+    /// The nodes that have a task. It ends once its node is no longer watched.
     var sampled: Set<NodeAddress> = []
     var activity = AppActivity()
     var requestedUntil = Int64.min
@@ -50,8 +49,7 @@ final class NodeSampler: Sendable {
         || configuration.avoidsSlowNodes || now < state.requestedUntil
       let shards = isWanted ? views.map(\.failoverNodes).filter { $0.count > 1 } : []
       state.detector.watch(shards, at: now)
-      state.wanted = Set(shards.joined())
-      added = state.wanted.subtracting(state.sampled)
+      added = Set(shards.joined()).subtracting(state.sampled)
       state.sampled.formUnion(added)
     }
     for node in added { tasks.addTask { await self.run(node) } }
@@ -60,7 +58,7 @@ final class NodeSampler: Sendable {
   private func run(_ node: NodeAddress) async {
     var connection = SampleConnection(Dialer(node: node, .latency, configuration, group))
     var failureCount = 0
-    while !Task.isCancelled, state.withLock({ $0.wanted.contains(node) }) {
+    while !Task.isCancelled, state.withLock({ $0.detector.isWatching(node) }) {
       update { $0.detector.asked(node, at: $1) }
       failureCount += 1
       do throws(ConnectionError) {

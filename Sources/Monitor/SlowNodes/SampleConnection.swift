@@ -7,8 +7,6 @@ import RESP
 
 /// Takes samples of one node. It has its own connection, so that no other query delays them.
 struct SampleConnection {
-  /// Long enough to measure a stall that the servers' own timeout would tolerate.
-  private static let timeoutMilliseconds: Int64 = 5000
   /// An older total would let ordinary commands excuse a stall.
   private static let commandTimeAgeMillisecondsMax: Int64 = 5000
 
@@ -43,7 +41,7 @@ struct SampleConnection {
     let start = TopologyMonitor.nowMilliseconds
     let replies = try await open.ask(
       [["ROLE"]] + (isMaster ? [["INFO", "cpu"]] : []),
-      timeoutMilliseconds: Self.timeoutMilliseconds)
+      timeoutMilliseconds: ServerLink.stallMilliseconds)
     guard var sample = NodeSample(role: replies.first?.elements ?? []) else { return nil }
     sample.durationMilliseconds = TopologyMonitor.nowMilliseconds - start
     // The kernel's times leave out how long this process took to write and to read.
@@ -73,7 +71,7 @@ struct SampleConnection {
     async throws(ConnectionError) -> Int64
   {
     let replies = try await open.ask(
-      [["INFO", "commandstats"]], timeoutMilliseconds: Self.timeoutMilliseconds)
+      [["INFO", "commandstats"]], timeoutMilliseconds: ServerLink.stallMilliseconds)
     let fields = (replies.first?.text ?? "").split(separator: ",").filter { $0.hasPrefix("usec=") }
     let microseconds = fields.compactMap { UInt64($0.dropFirst(5)) }.reduce(0, &+)
     let total = Int64(microseconds / 1000)
