@@ -110,7 +110,8 @@ final class WorkerLoop: ReactorWork {
       for body in due { body() }
       handOut()
     } while worker.hasWork || !later.isEmpty
-    let wait = worker.hasNextTurn ? 0 : max(0, ticks.nextMilliseconds - nowMilliseconds)
+    let untilTick = max(0, ticks.nextMilliseconds - nowMilliseconds)
+    let wait = worker.hasNextTurn ? 0 : worker.isDelayingWrites ? min(1, untilTick) : untilTick
     dueMilliseconds = nowMilliseconds + wait
     return wait
   }

@@ -151,6 +151,7 @@ public final class Client {
   var hasLocks = false
   /// Whether it has sent a blocking pop, as the consumers of job queues do.
   var isQueueConsumer = false
+  var commitMember = GroupCommit.Member()
   var database: Int
   var name: [UInt8] = []
   var libraryName: [UInt8] = []

@@ -12,6 +12,8 @@ extension Upstream {
     defer { if wasUnresponsive { resumeRequests() } }
     guard held.answered(reply, view, at: now) else { return askVoters() }
     if held.isReportDue { requestReplicaView() }
+    groupCommit.roundEnded(
+      isPrompt: held.barrier.isPrompt, atMicroseconds: context.meter.nowMicroseconds)
     releaseHeld()
     resumeIfSessionLeaseIsRenewed()
     if wasGateClosed, !held.gate.isClosed { resumeRequests() }
@@ -60,6 +62,7 @@ extension Upstream {
     guard link.isReady, view.isServing else { return }
     // The repeated rounds on a master that is cut off must not make its disk look newer.
     if held.barrier.isPrompt, upcoming != nil || !held.items.isEmpty { stamps.markTime(on: link) }
+    groupCommit.roundStarted(atMicroseconds: context.meter.nowMicroseconds)
     let commands = held.ask(for: count, upcoming: upcoming, on: link.id, view, at: now)
     for (index, command) in commands.enumerated() {
       let kind: EntryKind = index == commands.count - 1 ? .barrier : .barrierMark

@@ -260,7 +260,10 @@ extension Upstream {
     releaseBudget(of: item)
     if item.isTimed { recordLatency(due, replyType: item.reply.first, count: item.count) }
     guard let client else { return }
-    if case .release = verdict { ledger.released(item, at: now) }
+    if case .release = verdict {
+      ledger.released(item, at: now)
+      expectNextWrite(of: client, after: item.count)
+    }
     switch (item.facts.purpose, verdict) {
     case (_, .hold): assertionFailure("every hold has an end")
     case (.wait, _):

@@ -23,9 +23,12 @@ extension Upstream {
   }
 
   /// Adds a round to a write link's unsent commands. Returns false if they must stay unsent until
-  /// the current round ends, because `WAIT` blocks the connection until then.
+  /// the current round ends, because `WAIT` blocks the connection until then, or for a
+  /// ``GroupCommit``.
   @inline(never) func prepareFlush(of link: Link) -> Bool {
-    if held.barrier.link == link.id { return !link.wasFlushed }
+    if held.barrier.link == link.id || groupCommit.isDelaying && link.isReady {
+      return !link.wasFlushed
+    }
     let upcoming = link.upcomingReplicas.take().map {
       replyFacts(.write, .replicated($0, timeoutMilliseconds: 0))
     }
@@ -35,9 +38,27 @@ extension Upstream {
     return true
   }
 
-  /// Sends the writes that have waited for a round to end.
+  /// Called when a client's held replies are released.
+  func expectNextWrite(of client: Client, after count: UInt32) {
+    guard client.link?.isForWrites == true else { return }
+    groupCommit.answered(
+      &client.commitMember, count: Int(count), atMicroseconds: context.meter.nowMicroseconds)
+    if groupCommit.isDelaying { context.isDelayingWrites = true }
+  }
+
+  func endCommitDelayIfDue() {
+    guard groupCommit.endDelayIfDue(atMicroseconds: context.meter.nowMicroseconds) else { return }
+    for link in pool.all where link.isForWrites && link.isReady { sendWaitingWrites(on: link) }
+    askReplicas()
+  }
+
   func writeLinkReceived(_ byteCount: Int, on link: Link) {
     held.received(byteCount, on: link.id)
+    sendWaitingWrites(on: link)
+  }
+
+  /// Sends the writes that have waited for a round or a delay to end.
+  private func sendWaitingWrites(on link: Link) {
     guard link.queue.unsentBytes > 0, held.barrier.link != link.id else { return }
     // A demoted master fails the round and closes the link, possibly before the view shows that.
     let isPaused =

@@ -56,6 +56,7 @@ final class Upstream: WorkerComponent {
   /// Clients that wait for this master, for the end of its fence or for a dedicated connection.
   var waiters = WaitLists()
   var held: HeldReplies
+  var groupCommit = GroupCommit()
   var stampState = Stamps.State()
   var ledger = WriteLedger()
   var attempts: [ClientID: ClientAttempts] = [:]

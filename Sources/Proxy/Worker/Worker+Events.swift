@@ -175,10 +175,20 @@ extension Worker {
     if isWritable { context.outbox.queue(link) }
   }
 
+  /// Whether ``takeLinkOutput(_:)`` should be called again in a millisecond, even without an event.
+  package var isDelayingWrites: Bool { context.isDelayingWrites }
+
+  @inline(never) private func endCommitDelays() {
+    for upstream in router.upstreams { upstream.endCommitDelayIfDue() }
+    context.isDelayingWrites = router.upstreams.contains { $0.groupCommit.isDelaying }
+    runResumeQueue()
+  }
+
   /// Passes each writable link's pending commands to `write`, which returns how many bytes the
   /// kernel accepted. The rest is kept until ``linkWritable(_:_:)``.
   public func takeLinkOutput(_ write: (LinkID, UnsafeRawBufferPointer) -> Int) {
     if sessions.backlog.hasActivations { sessions.sendActivations() }
+    if context.isDelayingWrites { endCommitDelays() }
     var taken = context.outbox.takeLinks()
     for slot in taken {
       guard let link = links[slot: slot] else { continue }

@@ -13,6 +13,8 @@ final class WorkerContext {
   var budget = Budget()
   var waiting = Waiting()
   var drain = DrainState()
+  /// Whether any upstream's ``GroupCommit`` is delaying writes.
+  var isDelayingWrites = false
   var outbox = Outbox()
   var meter: Meter
   let reader = CommandReader()

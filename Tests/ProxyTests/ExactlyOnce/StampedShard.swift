@@ -40,13 +40,15 @@ final class StampedShard {
     announce(isProvisional: isProvisional)
   }
 
-  func announce(isProvisional: Bool = false) {
+  func announce(isProvisional: Bool = false, isFenced: Bool = false) {
+    let fence = Fence(
+      number: 1, reason: "a failover", sinceMilliseconds: rig.now, coveredMilliseconds: .min)
     rig.masters[master.server.port] = master.server
     let view = MasterView(
       generation: UInt64(formerMasters.count + 1),
       address: NodeAddress(host: "127.0.0.1", port: master.server.port),
-      runID: master.server.runID, state: .serving(isProvisional: isProvisional), replicaCount: 2,
-      heardMilliseconds: rig.now)
+      runID: master.server.runID, state: .serving(isProvisional: isProvisional),
+      fence: isFenced ? fence : nil, replicaCount: 2, heardMilliseconds: rig.now)
     guard isCluster else { return rig.worker.masterChanged(view, nowMilliseconds: rig.now) }
     rig.worker.clusterChanged(
       ClusterView(shards: [view], slots: Self.slots), nowMilliseconds: rig.now)

@@ -32,7 +32,10 @@ extension Upstream {
         client.linkBinding.link = pool.lessBusy(than: link, in: client.group) ?? link
       }
     }
-    if let replicas { client.link?.upcomingReplicas = replicas }
+    if let replicas {
+      client.link?.upcomingReplicas = replicas
+      groupCommit.wrote(&client.commitMember, atMicroseconds: context.meter.nowMicroseconds)
+    }
     return client.link
   }
 
