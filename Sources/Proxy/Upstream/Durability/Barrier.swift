@@ -29,7 +29,6 @@ struct Barrier {
   /// The timeout of each `WAIT`.
   static let sliceMilliseconds = 50
   private static let receivedBytesMax = 1 << 20
-  private static let info = [UInt8].command(["INFO", "replication"])
   static let channel = "holdfast:barrier"
 
   /// In a cluster, keys in slots that the master owns. If one fails, the next round uses another.
@@ -104,7 +103,7 @@ struct Barrier {
     if isImporting { steps = [.asking] + steps }
     return steps.map { step in
       switch step {
-      case .offset, .progress: Self.info
+      case .offset, .progress: ReplicationProgress.command
       case .asking: .command(["ASKING"])
       case .publish: mark
       case .wait: .command(["WAIT", String(count), String(Self.sliceMilliseconds)])

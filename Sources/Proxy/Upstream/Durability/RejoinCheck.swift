@@ -53,7 +53,7 @@ extension Upstream {
       let link = pool.all.first(where: { $0.isShared && $0.isReady })
     else { return }
     rejoin.asked(on: link.id, number: link.queue.countAtEnd)
-    [UInt8].command(["INFO", "replication"]).withUnsafeBytes {
+    ReplicationProgress.command.withUnsafeBytes {
       enqueue($0, .nobody, 0, .own, on: link)
     }
   }

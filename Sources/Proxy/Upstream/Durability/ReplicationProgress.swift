@@ -4,10 +4,12 @@ import RESP
 
 /// A master's replication offset, and how much of it each replica has acknowledged.
 struct ReplicationProgress {
+  static let command = [UInt8].command(["INFO", "replication"])
+
   let offset: UInt64
   private(set) var replicas: [ConnectedReplica] = []
 
-  /// Parses the reply to `INFO replication`; nil if it is an error or the node is not a master.
+  /// Parses the reply to ``command``; nil if it is an error or the node is not a master.
   init?(_ reply: UnsafeRawBufferPointer) {
     guard let info = RESPValue(reply: reply),
       info.infoField("role") == "master",

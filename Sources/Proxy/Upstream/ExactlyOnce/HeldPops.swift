@@ -8,7 +8,7 @@ import RESP
 struct HeldPops: UpstreamComponent {
   let upstream: Upstream
 
-  /// Adds ``PopOffset/read`` to a dedicated link's output, if that ends with a blocking pop.
+  /// Adds `INFO` to a dedicated link's output, if that ends with a blocking pop.
   func measure(on link: Link, _ wire: Envelopes.Wire) {
     // An asynchronous producer does not push again, so its job may exist only in the reply.
     guard configuration.durability != .async, wire.pop == nil, let entry = link.queue.entries.last,
@@ -21,10 +21,11 @@ struct HeldPops: UpstreamComponent {
     wire.pop = PopOffset(
       number: link.queue.countAtEnd - 1, untilMilliseconds: blocking.untilMilliseconds,
       lookups: Lookups(database: configuration.database))
-    upstream.envelopes.take(link.queue.unsentBytes, from: link, adding: PopOffset.read, to: wire)
+    upstream.envelopes.take(
+      link.queue.unsentBytes, from: link, adding: ReplicationProgress.command, to: wire)
   }
 
-  /// Returns whether a reply was that to ``PopOffset/read``. The link may have been released since.
+  /// Returns whether a reply was that to `INFO`. The link may have been released since.
   func receive(_ reply: UnsafeRawBufferPointer, on link: Link) -> Bool {
     guard let pop = link.wire?.pop, link.queue.answeredCount > pop.number else { return false }
     // After a stall, replies are read together although they did not arrive together.
@@ -54,7 +55,7 @@ struct HeldPops: UpstreamComponent {
     guard let pop = item.pop, pop.bound != nil, !upstream.view.isHopeless,
       let client = clients[item.due.client], item.due.position + 1 == client.order.issued
     else { return .unknown }
-    let found = upstream.stamps.reply(to: PopOffset.read, pop.lookups).map(pop.finding)
+    let found = upstream.stamps.reply(to: ReplicationProgress.command, pop.lookups).map(pop.finding)
     guard found == .absent else { return found }
     // A rollback would bring the pop back.
     guard !upstream.view.isProvisional else { return nil }

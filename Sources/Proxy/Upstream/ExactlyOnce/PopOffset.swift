@@ -4,13 +4,12 @@ import RESP
 
 /// Where a blocking pop lies in the replication stream, which can prove that a new master lacks it.
 ///
-/// A pop cannot block in a transaction, so it has no ``Stamp``. Instead, ``read`` is sent with it.
+/// A pop cannot block in a transaction, so it has no ``Stamp``. Instead, `INFO` is sent with it.
 /// If the pop does not block, Redis executes that read next, and reports the offset at which the
 /// pop ends. Otherwise the read runs in the same event-loop iteration as the pop and the write that
 /// woke it (`blocked.c`, `processUnblockedClients`), so no replica has acknowledged either of them.
 final class PopOffset {
-  static let read = [UInt8].command(["INFO", "replication"])
-  /// A longer pop might not reach Redis in one packet with ``read``.
+  /// A longer pop might not reach Redis in one packet with `INFO`.
   static let commandBytesMax = 1024
   /// The size of the shortest write that wakes a client, `MOVE "" 1`, and of the shortest pop.
   private static let wakeAndPopBytesMin: UInt64 = 27 + 20
@@ -28,7 +27,7 @@ final class PopOffset {
     (self.number, self.untilMilliseconds, self.lookups) = (number, untilMilliseconds, lookups)
   }
 
-  /// Handles the old master's reply to ``read``. One that arrives later than the pop's proves
+  /// Handles the old master's reply to `INFO`. One that arrives later than the pop's proves
   /// nothing, because `CLIENT PAUSE` may have delayed it.
   func receive(_ reply: UnsafeRawBufferPointer, at now: Instant) {
     guard answered == now, let progress = ReplicationProgress(reply),
@@ -39,7 +38,7 @@ final class PopOffset {
     bound = (id, acknowledged + min(progress.offset - acknowledged, Self.wakeAndPopBytesMin))
   }
 
-  /// Interprets a new master's reply to ``read``. Its `second_repl_offset` is the first byte that
+  /// Interprets a new master's reply to `INFO`. Its `second_repl_offset` is the first byte that
   /// it did not receive from the old master (`replication.c`, `shiftReplicationId`).
   func finding(in info: RESPValue) -> Stamp.Finding {
     guard let bound, info.infoField("master_replid2") == bound.replicationID,
