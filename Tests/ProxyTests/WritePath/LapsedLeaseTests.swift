@@ -37,6 +37,33 @@ import Testing
     #expect(shard.send(command, for: 30).count == 1)
   }
 
+  @Test(arguments: [0, 1000, 3000] as [Int64], [false, true])
+  func thatPauseFailsNoWriteWithAShortTimeout(wait: Int64, isReplicated: Bool) {
+    let shard = LaggingShard(isCluster: false) {
+      ($0.hostLoss, $0.waitMilliseconds) = (HostLossTiming(limitMilliseconds: 600), wait)
+      if isReplicated { $0.durability = .replicated(.count(1), timeoutMilliseconds: 1000) }
+    }
+    shard.lags = [1: 0]
+    _ = shard.run(for: 1500)
+    #expect(shard.send("SET a 1", for: 400) == [])
+    #expect(shard.run(for: 2600) == ["+OK"])
+  }
+
+  @Test(arguments: [0, 1200] as [Int64], [false, true])
+  func aShortTimeoutKeepsThePauseAfterAPartition(sessionLease: Int64, isCluster: Bool) {
+    let shard = LaggingShard(isCluster: isCluster) {
+      ($0.hostLoss, $0.waitMilliseconds) = (HostLossTiming(limitMilliseconds: 600), 1000)
+      $0.sessionLeaseMilliseconds = sessionLease
+    }
+    shard.lags = [:]
+    _ = shard.run(for: 1500)
+    var replies = shard.send("SET a 1", for: 700)
+    shard.lags = [1: 0]
+    for _ in 0..<(sessionLease == 0 ? 3 : 9) { replies += shard.send("SET a 1", for: 300) }
+    #expect(!replies.contains("+OK"))
+    #expect(shard.send("SET a 1", for: 600).last == "+OK")
+  }
+
   @Test(arguments: [false, true], [false, true])
   func oneReplicaIsTrustedOnlyUntilTheOtherReturns(isCluster: Bool, isDistant: Bool) {
     let shard = shard(isCluster: isCluster)

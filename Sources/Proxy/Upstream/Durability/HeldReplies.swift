@@ -18,6 +18,7 @@ struct HeldReplies {
   var memory: HeldMemory { didSet { conditions.isMemoryFull = memory.isFull } }
   private let leaseTiming: HostLossTiming?
   private let doWritesNeedLease: Bool
+  private let hasSessionLease: Bool
   /// Nil if neither writes nor session reads need a lease.
   private(set) var writeLease: WriteLease? {
     didSet { if doWritesNeedLease { conditions.writeLease = writeLease?.term ?? .unlimited } }
@@ -40,6 +41,7 @@ struct HeldReplies {
     doWritesNeedLease = configuration.hostLoss != nil
     writeLease = leaseTiming.map { WriteLease($0) }
     minReplicas = configuration.minReplicas
+    hasSessionLease = configuration.sessionLeaseMilliseconds > 0
   }
 
   var isEmpty: Bool { items.isEmpty }
@@ -134,6 +136,12 @@ struct HeldReplies {
     return items[low...].first { conditions.awaitsWriteLease($0.facts) }?.facts.arrived
   }
 
+  /// The shortest timeout of a reply that is held for the write lease.
+  private var shortestLeaseWait: Milliseconds? {
+    items.filter { conditions.awaitsWriteLease($0.facts) }.map(\.facts)
+      .map { $0.isInSyncWrite ? $0.latestEnd - $0.arrived : $0.timeout }.min()
+  }
+
   mutating func wantWriteLease(at now: Instant) { writeLease?.want(at: now) }
   mutating func wantSessionLease(at now: Instant) { writeLease?.wantForSessions(at: now) }
 
@@ -206,7 +214,9 @@ struct HeldReplies {
     conditions.isUnresponsive = false
     if let progress = answer?.progress { lag.observe(offset: progress.offset, at: now) }
     let askedAt = Instant(barrier.asked.milliseconds)
-    writeLease?.roundEnded(answer, askedAt: askedAt, view, at: Instant(now))
+    // A session lease is a request for safety over availability.
+    let probation = ReplicaRenewal.probation(within: hasSessionLease ? nil : shortestLeaseWait)
+    writeLease?.roundEnded(answer, askedAt: askedAt, view, probation: probation, at: Instant(now))
     let lacksReplica = recordProgress(answer, view)
     updateGate(answer, view, at: now)
     // A round that ended early only needs to be repeated for more replicas.

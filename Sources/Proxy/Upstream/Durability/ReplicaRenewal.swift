@@ -19,7 +19,10 @@ struct ReplicaRenewal {
   private typealias Round = (offset: UInt64, askedAt: Instant)
 
   /// Longer than the control plane takes to reach the voters after a partition has healed.
-  private static let probation: Milliseconds = 3000
+  private static let probationMax: Milliseconds = 3000
+  private static let probationMargin: Milliseconds = 500
+  /// A promotion is most likely if no replica has answered for a whole lease.
+  private static let probationAfterSilenceMin: Milliseconds = 1000
   /// How long rounds are skipped after Redis has rejected one, as it does for an ACL.
   private static let pauseAfterRejection: Milliseconds = 1000
 
@@ -28,6 +31,7 @@ struct ReplicaRenewal {
   private(set) var hasRoundFailed = false
   /// Whether the voters have been asked since the whole in-sync set last confirmed a round in time.
   var needsVoters = false
+  private var followsSilence = false
   private var failingSince: Instant?
   private var rejectedAt: Instant?
   /// The count for the next `WAIT`. It grows if the wrong replicas satisfy the last one.
@@ -35,6 +39,13 @@ struct ReplicaRenewal {
   /// The oldest round that no replica has confirmed, and the oldest that some replica has not. A
   /// slow replica reaches their offsets during a later round.
   private var pending: (any: Round?, all: Round?)
+
+  /// The probation ends before a held reply expires, so that losing a replica and the voters fails
+  /// no write.
+  static func probation(within timeout: Milliseconds?) -> Milliseconds {
+    timeout.map { min(probationMax, Milliseconds($0.count - probationMargin.count)) }
+      ?? probationMax
+  }
 
   var trustsSubset: Bool { trust == .granted }
 
@@ -54,11 +65,12 @@ struct ReplicaRenewal {
   /// Returns the time from which the round renews the write lease, if it does.
   mutating func roundEnded(
     _ answer: Barrier.Answer, askedAt: Instant, _ view: MasterView, hasLapsed: Bool,
-    leaseLength: Milliseconds, at now: Instant
+    leaseLength: Milliseconds, probation: Milliseconds, at now: Instant
   ) -> Instant? {
     guard answer.progress != nil || !view.hasUnpromotableReplica else { return nil }
     let byAny = confirmationByAny(answer, askedAt: askedAt, view)
-    if now - (failingSince ?? askedAt) >= leaseLength { trust = .none }
+    if !hasLapsed { followsSilence = false }
+    if now - (failingSince ?? askedAt) >= leaseLength { (trust, followsSilence) = (.none, true) }
     failingSince = byAny == nil ? failingSince ?? askedAt : nil
     if !hasLapsed, !trustsSubset { pending.all = nil }
     guard hasLapsed || needsVoters || trustsSubset else { return byAny }
@@ -66,7 +78,7 @@ struct ReplicaRenewal {
     if byAll == askedAt { needsVoters = false }
     if now.isWithin(leaseLength, of: byAll) { trust = .none }
     guard hasLapsed else { return byAny }
-    if byAny != nil, byAll == nil { continueProbation(gapMax: leaseLength, at: now) }
+    if byAny != nil, byAll == nil { continueProbation(probation, gapMax: leaseLength, at: now) }
     if trustsSubset { return byAny }
     if byAll != askedAt { nextCount = Self.count(after: answer) }
     return byAll
@@ -118,10 +130,13 @@ struct ReplicaRenewal {
     return pending?.askedAt
   }
 
-  private mutating func continueProbation(gapMax: Milliseconds, at now: Instant) {
+  private mutating func continueProbation(
+    _ length: Milliseconds, gapMax: Milliseconds, at now: Instant
+  ) {
+    let length = followsSilence ? max(length, Self.probationAfterSilenceMin) : length
     switch trust {
     case .probation(let since, let last) where now - last < gapMax:
-      trust = now - since < Self.probation ? .probation(since: since, last: now) : .granted
+      trust = now - since < length ? .probation(since: since, last: now) : .granted
     case .none, .probation: trust = .probation(since: now, last: now)
     case .granted: break
     }

@@ -131,11 +131,13 @@ struct WriteLease {
 
   /// Applies any round, whatever it was started for. `answer` is nil if Redis rejected it.
   mutating func roundEnded(
-    _ answer: Barrier.Answer?, askedAt: Instant, _ view: MasterView, at now: Instant
+    _ answer: Barrier.Answer?, askedAt: Instant, _ view: MasterView, probation: Milliseconds,
+    at now: Instant
   ) {
     guard let answer else { return replicas.roundRejected(at: now) }
     let confirmed = replicas.roundEnded(
-      answer, askedAt: askedAt, view, hasLapsed: !term.covers(now), leaseLength: length, at: now)
+      answer, askedAt: askedAt, view, hasLapsed: !term.covers(now), leaseLength: length,
+      probation: probation, at: now)
     if let confirmed { renew(from: confirmed) }
   }
 
