@@ -188,8 +188,9 @@ final class ClusterRouter: WorkerComponent {
       if lane.key.purpose == .listener {
         output.withUnsafeBytes { relay($0, from: lane) }
       } else {
-        if let owner = clients[lane.owner] { leaveFastPath(owner) }
-        output.withUnsafeBytes { lane.match($0) { receive($1, to: $0, on: lane) } }
+        output.withUnsafeBytes {
+          lane.match(answerDirect($0, of: lane)) { receive($1, to: $0, on: lane) }
+        }
       }
       context.outbox.recycle(&output)
       guard lane.key.purpose != .listener, let owner = clients[lane.owner] else { continue }

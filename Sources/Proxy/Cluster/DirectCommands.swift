@@ -56,6 +56,24 @@ struct DirectCommands {
 }
 
 extension ClusterRouter {
+  @inline(__always) func answer(
+    _ command: DirectCommands.Command, with reply: UnsafeRawBufferPointer, _ owner: Client,
+    _ state: ClusterClient
+  ) {
+    state.finishDirect()
+    keep(-command.byteCount, requests: -1, for: owner, state)
+    context.answer(owner, command.position, reply)
+  }
+
+  /// Answers direct commands from a lane's output, where held replies arrive. Returns the replies
+  /// that need the general path.
+  func answerDirect(_ output: UnsafeRawBufferPointer, of lane: Lane) -> UnsafeRawBufferPointer {
+    guard let owner = clients[lane.owner], let state = owner.cluster else { return output }
+    let rest = lane.matchDirect(output) { answer($0, with: $1, owner, state) }
+    if !rest.isEmpty { leaveFastPath(owner) }
+    return rest
+  }
+
   /// Turns a client's direct commands into requests, as if they had taken the general path. This
   /// must precede anything that looks at the client's parts or matches a lane's output.
   func leaveFastPath(_ client: Client) {

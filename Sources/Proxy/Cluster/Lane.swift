@@ -54,6 +54,22 @@ final class Lane {
       && !client.upstream.mayStillExecute(client)
   }
 
+  /// Passes each direct command that the output answers to `body`, up to the first error, which may
+  /// be a redirect. Returns the rest of the output.
+  func matchDirect(
+    _ output: UnsafeRawBufferPointer,
+    _ body: (DirectCommands.Command, UnsafeRawBufferPointer) -> Void
+  ) -> UnsafeRawBufferPointer {
+    var offset = 0
+    while offset < output.count, direct.count > 0,
+      let frame = scanner.peekPlain(in: output, from: offset), let command = direct.popFirst()
+    {
+      body(command, UnsafeRawBufferPointer(rebasing: output[offset..<offset + frame.byteCount]))
+      offset += frame.byteCount
+    }
+    return UnsafeRawBufferPointer(rebasing: output[offset...])
+  }
+
   /// Passes each part that the lane's output answers to `body`, with its reply.
   func match(_ output: UnsafeRawBufferPointer, _ body: (ClusterPart, [UInt8]) -> Void) {
     var offset = 0

@@ -163,7 +163,10 @@ extension Upstream {
   }
 
   /// Queues a command that takes a position in its client's order.
-  func send(_ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, on link: Link) {
+  func send(
+    _ client: Client, _ frame: UnsafeRawBufferPointer, _ kind: EntryKind, on link: Link,
+    isPlainWrite: Bool = false
+  ) {
     let position = client.order.issue()
     let isSilent = context.consumeReplyMode(client)
     context.budget.charge(client, frame.count)
@@ -174,7 +177,8 @@ extension Upstream {
     }
     enqueue(
       frame, client.id, position, kind, on: link, isSilent: isSilent,
-      traffic: client.dedicatedLink == nil ? context.meter.currentClass : .pinned)
+      traffic: client.dedicatedLink == nil ? context.meter.currentClass : .pinned,
+      arePlainWrites: isPlainWrite)
     context.meter.sent()
   }
 

@@ -83,18 +83,17 @@ extension Upstream {
     pop?.answered = facts.arrived
     facts.isMeasuredPop = pop != nil
     limitHeld(for: client)
-    let item = heldWrite(due, facts, write, reply, on: link)
+    let item = heldWrite(due, facts, write, Array(reply), on: link)
     (item.transaction, item.pop) = (transaction, pop)
     hold(client, item)
   }
 
   /// Describes a reply that was just removed from the link's queue.
   func heldWrite(
-    _ due: DueReply, _ facts: ReplyFacts, _ command: [UInt8], _ reply: UnsafeRawBufferPointer,
-    on link: Link
+    _ due: DueReply, _ facts: ReplyFacts, _ command: [UInt8], _ reply: [UInt8], on link: Link
   ) -> HeldReply {
     let item = HeldReply(
-      due: due, facts: facts, command: command, reply: Array(reply),
+      due: due, facts: facts, command: command, reply: reply,
       firstRound: held.barrier.firstRound(coveringReplyOn: link.id))
     // The meter has already counted a command that was in flight when the master was lost.
     item.isWait =

@@ -131,50 +131,29 @@ extension Worker {
   }
 
   /// Holds the replies to the link's first entry as one ``HeldReply``, if it consists of plain
-  /// writes that have all succeeded. Returns their length in bytes, or nil if `first` must go
+  /// writes that have all succeeded. Returns their length in bytes, or nil if the first must go
   /// through `deliver`.
   @inline(never) func holdBatch(
-    _ link: Link, _ upstream: Upstream, _ first: Frame, _ bytes: UnsafeRawBufferPointer,
-    from start: Int
+    _ link: Link, _ upstream: Upstream, _ bytes: UnsafeRawBufferPointer, from start: Int
   ) -> Int? {
-    guard first.isStatusOrNumber, let entry = link.queue.firstIfSent, entry.arePlainWrites,
-      entry.answered == 0, entry.tries == 0, link.isReady, !link.isDiscarding,
-      link.deferred.isEmpty,
-      link.wire?.sharesEnvelope(link.queue.answeredCount, count: entry.count) != false,
+    guard let entry = link.queue.firstIfSent, entry.arePlainWrites, entry.answered == 0,
+      entry.tries == 0, link.isReady, !link.isDiscarding, link.deferred.isEmpty,
       let client = clients[entry.client], upstream.held.conditions.master != .provisional,
-      !upstream.releasesWrites(under: client.durability)
-    else { return nil }
-    var (end, count) = (start + first.byteCount, UInt32(1))
-    while count < entry.count, let frame = link.scanner.peekPlain(in: bytes, from: end),
-      frame.isStatusOrNumber
-    {
-      end += frame.byteCount
-      count += 1
-    }
-    guard count == entry.count, upstream.clientOverHeldLimit(client, adding: end - start) == nil,
+      !upstream.releasesWrites(under: client.durability),
+      let batch = upstream.envelopes.peekBatch(count: entry.count, on: link, bytes, from: start),
+      upstream.clientOverHeldLimit(client, adding: batch.replies.count) == nil,
       let commands = link.queue.firstEntryBytes({ Array($0) }),
-      let due = link.queue.takeReply(count: count)
-    else {
-      // The scanner may have stopped inside a later reply.
-      link.scanner.reset()
-      return nil
-    }
+      let due = link.queue.takeReply(count: entry.count)
+    else { return nil }
     link.failureCount = 0
-    for _ in 0..<count { upstream.meter.answered(due) }
-    context.budget.refund(client, due.releasedBytes, count: Int(count))
+    for _ in 0..<entry.count { upstream.meter.answered(due) }
+    context.budget.refund(client, due.releasedBytes, count: Int(entry.count))
     let item = upstream.heldWrite(
-      due, upstream.replyFacts(.write, client.durability), commands,
-      UnsafeRawBufferPointer(rebasing: bytes[start..<end]), on: link)
-    item.count = count
+      due, upstream.replyFacts(.write, client.durability), commands, batch.replies, on: link)
+    (item.count, item.ownStamps) = (entry.count, batch.stamps)
     upstream.hold(client, item)
-    upstream.envelopes.batchAnswered(on: link)
-    return end - start
-  }
-}
-
-extension Frame {
-  fileprivate var isStatusOrNumber: Bool {
-    replyOffset == 0 && (type == UInt8(ascii: "+") || type == UInt8(ascii: ":"))
+    upstream.envelopes.answered(batch, on: link)
+    return batch.end - start
   }
 }
 

@@ -5,8 +5,8 @@ import RESP
 // A cluster's fast path. A direct command has one key. It is queued as a command of its shard's
 // lane, so retries work as usual, and its reply goes straight to the lane's owner.
 //
-// Like batches, these functions decide nothing. Any other command of the client, or any reply that
-// they decline, makes it leave the fast path until all of its commands are answered.
+// Like batches, these functions decide nothing. Any other command of the client, or any error,
+// makes it leave the fast path until all of its commands are answered.
 extension Worker {
   /// Forwards the request that the client's scanner has just found at `start`. Returns its length
   /// in bytes, or nil if it must be dispatched.
@@ -43,7 +43,7 @@ extension Worker {
     client.commandCount += 1
     context.meter.took(command.index)
     context.meter.currentClass = command.isWrite ? .write : .read
-    link.upstream.send(inner, frame, .client, on: link)
+    link.upstream.send(inner, frame, .client, on: link, isPlainWrite: command.isPlainWrite)
     sessions.discardCompressed(of: client)
     return frame.count
   }
@@ -67,10 +67,8 @@ extension Worker {
       upstream.meter.answered(due)
       context.budget.refund(inner, due.releasedBytes)
       inner.order.skip()
-      state.finishDirect()
-      cluster.keep(-command.byteCount, requests: -1, for: owner, state)
       let reply = UnsafeRawBufferPointer(rebasing: bytes[end..<end + frame.byteCount])
-      context.answer(owner, command.position, reply)
+      cluster.answer(command, with: reply, owner, state)
       end += frame.byteCount
       left -= 1
       guard left > 0, let next = link.scanner.peekPlain(in: bytes, from: end) else { break }

@@ -28,9 +28,7 @@ extension Worker {
           offset += byteCount
           continue
         }
-        if usesFastPaths, cluster == nil,
-          let byteCount = holdBatch(link, upstream, frame, bytes, from: offset)
-        {
+        if usesFastPaths, let byteCount = holdBatch(link, upstream, bytes, from: offset) {
           offset += byteCount
           continue
         }

@@ -44,11 +44,48 @@ import Testing
     }
   }
 
-  @Test(arguments: [false, true]) func theGeneralPathGivesTheSameReplies(isExactlyOnce: Bool) {
+  @Test func aClusterRetriesOnlyTheLostWritesOfABatch() throws {
+    let shard = StampedShard(isCluster: true)
+    let client = shard.rig.connect()
+    shard.rig.advance(300, step: 50)
+    var survivor: JournaledMaster.Data?
+    shard.master.server.fault = { [unowned shard] line, _ in
+      if line == "MULTI", shard["n"] == "2" { survivor = shard.master.data }
+      return nil
+    }
+    shard.master.server.isHoldingWaits = true
+    #expect(shard.rig.send(client, "INCR n", "INCR n", "INCR n") == [])
+    #expect(shard.rig.upstream.held.items.map(\.ownStamps.count) == [3])
+    shard.failOver(to: try #require(survivor))
+    #expect(shard.replies(to: client) == [":1", ":2", ":3"] && shard["n"] == "3")
+  }
+
+  @Test(arguments: ["INCR n", "INCR refused"]) func aClustersBatchCanBeCutAtAnyByte(second: String)
+  {
+    let shard = StampedShard(isCluster: true)
+    let (rig, client) = (shard.rig, shard.rig.connect())
+    shard.master.keyErrors["refused"] = "NOPERM"
+    rig.advance(300, step: 50)
+    for length in 1...120 {
+      rig.push(client, "SET n 0", second, "INCR n")
+      rig.endIteration()
+      for (id, connection) in rig.sortedConnections where connection.run() > 0 {
+        rig.deliver(id, connection, limit: length)
+      }
+      rig.pump()
+      #expect(
+        client.replies() == (second == "INCR n" ? ["+OK", ":1", ":2"] : ["+OK", "-NOPERM", ":1"]))
+    }
+    #expect(rig.worker.miscounts == [])
+  }
+
+  @Test(arguments: [false, true], [false, true])
+  func theGeneralPathGivesTheSameReplies(isCluster: Bool, isExactlyOnce: Bool) {
     expectSameRepliesWithoutFastPaths(seeds: TestRun.seeds(1...20, exploring: 1000)) {
       seed, usesFastPaths in
       let simulation = ExactlyOnceSimulation(
-        seed: seed, isCluster: false, isExactlyOnce: isExactlyOnce, usesFastPaths: usesFastPaths)
+        seed: seed, isCluster: isCluster, isExactlyOnce: isExactlyOnce, usesFastPaths: usesFastPaths
+      )
       simulation.run(ExactlyOnceSimulation.Fault.allCases, rounds: 4)
       #expect(simulation.rig.worker.miscounts == [])
       return simulation.rig.replyLog

@@ -21,7 +21,10 @@ final class HeldReply {
   var firstRound: UInt64
   /// Which replicas had the write at the last round.
   var coverage = ReplicaCoverage()
+  /// The last write's stamp.
   var stamp: Stamp?
+  /// Each write's stamp, unless they share one.
+  var ownStamps: [Stamp] = []
   /// For `EXEC`, the transaction's commands if it can be restarted.
   var transaction: QueuedCommands?
   var pop: PopOffset?
@@ -42,7 +45,7 @@ final class HeldReply {
     var requests = RequestScanner(limits: ScanLimits())
     var replies = ReplyScanner(limits: ScanLimits(frameBytesMax: .max, lineBytesMax: .max))
     var (due, commandStart, replyStart) = (due, 0, 0)
-    return (0..<count).map { _ in
+    return (0..<count).map { index in
       guard
         let request = command.withUnsafeBytes({ try? requests.next(in: $0, from: commandStart) }),
         let frame = reply.withUnsafeBytes({ try? replies.next(in: $0, from: replyStart) })
@@ -51,6 +54,7 @@ final class HeldReply {
         due: due, facts: facts, command: Array(command[commandStart...].prefix(request.byteCount)),
         reply: Array(reply[replyStart...].prefix(frame.byteCount)), firstRound: firstRound)
       (part.isWait, part.isTimed, part.coverage, part.stamp) = (isWait, isTimed, coverage, stamp)
+      if !ownStamps.isEmpty { part.stamp = ownStamps[Int(index)] }
       due.position += 1
       commandStart += request.byteCount
       replyStart += frame.byteCount

@@ -62,9 +62,30 @@ extension Envelopes {
     if link.queue.answeredCount >= envelope.commands.upperBound { end(link, wire) }
   }
 
-  /// The fast path has consumed replies for which ``Wire/sharesEnvelope(_:count:)`` was true.
-  func batchAnswered(on link: Link) {
-    guard let wire = link.wire, let envelope = wire.envelope else { return }
+  /// Reads the replies to the link's next writes for the fast path, and changes nothing.
+  func peekBatch(count: UInt32, on link: Link, _ bytes: UnsafeRawBufferPointer, from start: Int)
+    -> ReplyBatch?
+  {
+    let first = link.queue.answeredCount
+    guard let wire = link.wire, !wire.sharesEnvelope(first, count: count) else {
+      return ReplyBatch.peek(count: count, in: bytes, from: start, &link.scanner)
+    }
+    return wire.singleEnvelopes.peekBatch(
+      first..<first + UInt64(count), in: bytes, from: start, &link.scanner)
+  }
+
+  /// The fast path has removed a batch's writes from the link's queue.
+  func answered(_ batch: ReplyBatch, on link: Link) {
+    guard let wire = link.wire else { return }
+    guard batch.stamps.isEmpty else {
+      let first = link.queue.answeredCount - UInt64(batch.stamps.count)
+      for (write, stamp) in zip(first..., batch.stamps) {
+        stamp.sender = nil
+        wire.singleEnvelopes.remove(write)
+      }
+      return resumeSending(link, wire)
+    }
+    guard let envelope = wire.envelope else { return }
     envelope.stamp.sender = nil
     if link.queue.answeredCount >= envelope.commands.upperBound { end(link, wire) }
   }

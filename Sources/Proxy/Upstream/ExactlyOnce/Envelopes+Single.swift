@@ -29,7 +29,8 @@ extension Envelopes {
         (wire.bareByteCount, wire.trailer) = (bytes.count, stamp.write + Envelope.closing)
         return
       }
-      take(bytes.count, from: link, adding: stamp.write, to: wire)
+      take(bytes.count, from: link, adding: [], to: wire)
+      stamp.key.add(stamp.counter, score: stamp.number, to: &wire.output)
       wire.output += Envelope.closing
       taken = bytes.upperBound
     }

@@ -21,8 +21,9 @@ struct Envelopes: UpstreamComponent {
     var refused: Set<UInt64> = []
     /// Whether one of the ``SingleEnvelopes`` was aborted since all envelopes were last answered.
     var hasAbortedWrite = false
-    /// Bytes that were taken from the queue, and that the connection has not accepted yet.
-    var output: ArraySlice<UInt8> = []
+    /// Bytes that were taken from the queue, and how many of them the connection has accepted.
+    var output: [UInt8] = []
+    fileprivate var acceptedCount = 0
     /// How many of the queue's next bytes are sent unchanged, and what is added after them.
     var bareByteCount = 0
     var trailer: [UInt8] = []
@@ -54,14 +55,15 @@ struct Envelopes: UpstreamComponent {
     link.wire = wire
     while true {
       if !wire.output.isEmpty {
-        wire.output.removeFirst(wire.output.withUnsafeBytes(write))
-        guard wire.output.isEmpty else { return false }
-        wire.output = []
+        let rest = wire.output[wire.acceptedCount...]
+        wire.acceptedCount += rest.withUnsafeBytes(write)
+        guard wire.acceptedCount == wire.output.count else { return false }
+        (wire.output, wire.acceptedCount) = ([], 0)
       }
       wire.bareByteCount -= link.queue.takeUnsent(wire.bareByteCount, write)
       guard wire.bareByteCount == 0 else { return false }
       guard wire.trailer.isEmpty else {
-        (wire.output, wire.trailer) = (wire.trailer[...], [])
+        (wire.output, wire.trailer) = (wire.trailer, [])
         continue
       }
       guard link.queue.unsentBytes > 0, !mustAwaitReplies(link, wire) else { return true }

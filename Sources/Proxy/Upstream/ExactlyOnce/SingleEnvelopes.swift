@@ -21,6 +21,8 @@ struct SingleEnvelopes {
   private enum Step { case first, silentWriteReply, multi, writeQueued, stampQueued, exec }
 
   private static let header = Array("*2\r\n".utf8)
+  /// What precedes the write's reply if Redis accepts the whole envelope.
+  private static let acceptance = Array("+OK\r\n+QUEUED\r\n+QUEUED\r\n".utf8) + header
 
   private var writes: [UInt64: (stamp: Stamp, followsSilentWrite: Bool)] = [:]
   private var step = Step.first
@@ -38,6 +40,29 @@ struct SingleEnvelopes {
 
   mutating func remove(_ write: UInt64) {
     (writes[write], step, refusal, isDemoted) = (nil, .first, nil, false)
+  }
+
+  /// The fast path: unwraps the replies to these writes, without removing their envelopes. Returns
+  /// nil unless each was stamped, and has a status or a number as its reply.
+  func peekBatch(
+    _ numbers: Range<UInt64>, in bytes: UnsafeRawBufferPointer, from start: Int,
+    _ scanner: inout ReplyScanner
+  ) -> ReplyBatch? {
+    guard step == .first else { return nil }
+    var batch = ReplyBatch(end: start)
+    batch.stamps.reserveCapacity(numbers.count)
+    for number in numbers {
+      let reply = batch.end + Self.acceptance.count
+      guard let stamp = stamp(of: number), bytes[batch.end...].starts(with: Self.acceptance),
+        let replyEnd = scanner.endOfStatusOrNumber(in: bytes, from: reply),
+        let end = scanner.endOfStatusOrNumber(in: bytes, from: replyEnd),
+        bytes[replyEnd] == UInt8(ascii: ":")
+      else { return nil }
+      batch.replies += UnsafeRawBufferPointer(rebasing: bytes[reply..<replyEnd])
+      batch.stamps.append(stamp)
+      batch.end = end
+    }
+    return batch
   }
 
   /// Returns nil until the envelope's last reply.

@@ -3,7 +3,9 @@ import Failover
 import RESP
 
 /// The sorted set that holds the stamps of a database or of a cluster's shard.
-struct StampSet: Equatable {
+///
+/// This is a class because each ``Stamp`` has one, and a copy would retain four references.
+final class StampSet {
   /// A cluster rejects a transaction that names two slots, but not a script with an undeclared key.
   /// Redis caches one slot per connection, so the script follows all commands for other slots, and
   /// `PING` clears that cache. Redis 7.4 would otherwise miss the key while its slot is migrating.
@@ -31,9 +33,14 @@ struct StampSet: Equatable {
   }
 
   func add(_ member: String, score: Int64) -> [UInt8] {
-    var command = addition
-    command.writeBulk(String(score))
-    command.writeBulk(member)
+    var command: [UInt8] = []
+    add(member, score: score, to: &command)
     return command
+  }
+
+  func add(_ member: String, score: Int64, to output: inout [UInt8]) {
+    output += addition
+    output.writeBulk(String(score))
+    output.writeBulk(member)
   }
 }
