@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Platform
+import Doctor
 import Failover
 import Gateway
 import Glibc
@@ -20,7 +21,8 @@ package struct RunningDaemon: Sendable {
   let certificates = CertificateWatch()
   let clusterTimeout = ServerSettingCache<Int64>()
   let minReplicas = ServerSettingCache<Int64>()
-  let replayWarnings = ServerSettingCache<[String]>()
+  let nodeChecks = ServerSettingCache<[DeploymentFacts.Server]>()
+  let restartChecks = ServerSettingCache<[DeploymentFacts.Server]>()
   let version: String
   let commit: String
   private let started = ContinuousClock.now

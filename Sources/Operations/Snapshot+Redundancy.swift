@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Failover
 import RESP
 import Settings
@@ -11,7 +12,41 @@ extension Snapshot {
     where shard.minReplicasToWrite > 0 {
       status.layout?.shards[index].minReplicasToWrite = minReplicasToWrite ?? 1
     }
-    return status.redundancy(settings.durability.writeRule)
+    guard let placement = status.redundancy(settings.durability.writeRule) else { return nil }
+    // An expired certificate also explains why a server has not returned.
+    return certificateRisk ?? (placement.isAtRisk ? placement : nodeRisk ?? placement)
+  }
+
+  /// Open connections outlive a certificate, but a failover needs new ones.
+  private var certificateRisk: Redundancy? {
+    var unrelated: [String] = ["tcp.certificateFile", "metrics.certificateFile"]
+    if !settings.redis.tls.enabled { unrelated.append("redis.tls.") }
+    if !settings.sentinel.tls.enabled { unrelated.append("sentinel.tls.") }
+    let expired = certificateEnds.filter { name, end in
+      Int64(end) < wallMilliseconds / 1000 && !unrelated.contains { name.hasPrefix($0) }
+    }
+    return expired.keys.min().map {
+      .atRisk(
+        reason: "the certificate of \($0) has expired, and a failover needs new connections",
+        advice: "Renew it before you restart anything.")
+    }
+  }
+
+  /// Faults of a node that still replicates, which show once it is promoted or restarted.
+  private var nodeRisk: Redundancy? {
+    for node in checkedNodes {
+      if let failure = node.failure {
+        return .atRisk(
+          reason: "\(node.address) rejects new connections (\(failure))",
+          advice: "Run `holdfast doctor` for the fix.")
+      }
+      if let error = node.diskErrors.first {
+        return .atRisk(
+          reason: "\(node.address) has a disk error (\(error))",
+          advice: "Check its log for a full disk or a failed fork, and then repeat the save.")
+      }
+    }
+    return nil
   }
 
   /// ``redundancy`` in words. The states are part of the JSON interface.
@@ -36,7 +71,11 @@ extension Snapshot {
     let report = RESPValue.fields([
       ("state", .text(state)), ("reason", .text(reason)), ("advice", .text(advice)),
     ])
-    return [("redundancy", report), ("durability", .text(settings.durability.summary))]
+    let unguarded = monitor.layout == nil ? [] : restartFacts.filter { $0.isGuarded == false }
+    return [
+      ("redundancy", report), ("durability", .text(settings.durability.summary)),
+      ("unguarded", .array(unguarded.map(\.address).sorted().map { .text($0) })),
+    ]
   }
 }
 

@@ -42,8 +42,10 @@ struct Snapshot: Sendable {
   var troubles: [Troubles.Trouble] = []
   /// Nil if unknown. Only `RunningDaemon.statusSnapshot()` sets it.
   var serverTimeout: ServerTimeout?
-  /// About nodes that would lose writes at a restart. Only `statusSnapshot()` sets them.
-  var replayWarnings: [String] = []
+  /// What would happen at each node's restart. Only `statusSnapshot()` sets it.
+  var restartFacts: [DeploymentFacts.Server] = []
+  /// What the nodes have recently answered on a new connection. `checkedSnapshot()` sets it.
+  var checkedNodes: [DeploymentFacts.Server] = []
   /// Events by kind.
   var eventCounts: [Event: UInt64] = [:]
   /// Log events lost because the queue was full.

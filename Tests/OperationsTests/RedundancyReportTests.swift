@@ -25,10 +25,25 @@ struct RedundancyReportTests {
     #expect(Health(snapshot).headline == (isAtRisk ? "Serving, at risk" : "Serving"))
     #expect(snapshot.metrics.contains("\nholdfast_redundant \(isAtRisk ? 0 : 1)\n"))
     #expect(snapshot.metrics.contains(#"replicas="in-sync",min_replicas="1""#) == isInSync)
+    for name in ["b:1", "redis.tls.caFile", "sentinel.tls.caFile", "metrics.certificateFile"] {
+      var later = snapshot
+      later.settings.redis.tls.enabled = true
+      later.certificateEnds = [name: 100]
+      #expect(later.redundancyReport.state == state)
+      later.wallMilliseconds = 101_000
+      let isNeeded = ["b:1", "redis.tls.caFile"].contains(name)
+      #expect(later.redundancyReport.state == (isNeeded ? "at-risk" : state))
+    }
     snapshot.monitor.layout?.slowNodes = [nodes[2]]
     #expect(Health(snapshot).headline == "Serving, at risk")
     #expect(snapshot.metrics.contains(#"holdfast_node_slow{node="a:1"} 0"#))
     #expect(snapshot.metrics.contains(#"holdfast_node_slow{node="c:1"} 1"#))
+  }
+
+  @Test(arguments: [(86_400, 600), (100, 90), (-100, 10)])
+  func aCertificateIsReadAgainBeforeItCountsAsExpired(secondsLeft: Int, seconds: Int) {
+    let interval = CertificateWatch.interval(hasAnswered: true, secondsLeft: secondsLeft)
+    #expect(interval == .seconds(seconds))
   }
 
   @Test func aFixedAddressPromisesNothing() {

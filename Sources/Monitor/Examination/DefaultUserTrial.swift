@@ -41,35 +41,3 @@ package struct DefaultUserTrial: Sendable {
     return verdicts.isEmpty ? nil : !verdicts.contains(false)
   }
 }
-
-extension TopologyMonitor {
-  /// The nodes in use, with only the facts that decide their `transactionReplay`.
-  package func examineTransactionReplay() async -> [DeploymentFacts.Server] {
-    guard let user = configuration.redisCredentials()?.username else { return [] }
-    let status = status
-    let known: [NodeAddress?]
-    if let cluster = status.cluster {
-      known = cluster.shards.flatMap {
-        [$0.view.address] + $0.replicas.map { Optional($0.address) }
-      }
-    } else {
-      known = [status.view.address] + status.replicas.map { Optional($0.address) }
-    }
-    let foreign = status.cluster?.foreignAddresses ?? []
-    let nodes: [NodeAddress] = known.compactMap { $0 }.filter { !foreign.contains($0) }
-    return await inOrder(nodes.withoutDuplicates) { await self.askAboutReplay($0, user: user) }
-  }
-
-  private func askAboutReplay(_ address: NodeAddress, user: String) async -> DeploymentFacts.Server
-  {
-    var report = DeploymentFacts.Server(address)
-    let trial = DefaultUserTrial(user: user)
-    let dialer = Dialer(node: address, .operators, configuration, group)
-    guard let replies = try? await ask(dialer, [["INFO"]] + trial.commands).replies else {
-      return report
-    }
-    report.readInfoLines(replies[0])
-    report.mayDefaultUserWrite = trial.mayWrite(replies)
-    return report
-  }
-}

@@ -23,7 +23,7 @@ extension Console {
       facts.stopMilliseconds = Int64(milliseconds)
       words = words.dropFirst(2)
     }
-    let snapshot = try? await daemon.snapshot()
+    let snapshot = try? await daemon.checkedSnapshot()
     facts.failingRequests = snapshot.map(Self.failingRequests) ?? []
     facts.reportedRedundancy = snapshot?.redundancy
     var problem = snapshot?.counts.connectionProblem

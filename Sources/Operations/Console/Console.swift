@@ -68,7 +68,7 @@ package struct Console: Sendable {
   ]
 
   private func snapshot(_ reply: (Snapshot) -> RESPValue) async -> RESPValue {
-    (try? await daemon.snapshot()).map(reply) ?? Self.stopping
+    (try? await daemon.checkedSnapshot()).map(reply) ?? Self.stopping
   }
 
   // MARK: Events

@@ -7,21 +7,32 @@ import Settings
 extension RunningDaemon {
   /// A snapshot with the servers' settings, for `HOLDFAST.STATUS` and `/status.json`.
   func statusSnapshot() async throws -> Snapshot {
+    async let restartFacts = examineRestarts()
     let timeout = await serverTimeout()
-    let warnings: [String] = await currentReplayWarnings()
-    var result = try await snapshot()
+    var result = try await checkedSnapshot()
     result.serverTimeout = timeout
-    result.replayWarnings = warnings
+    result.restartFacts = await restartFacts
     return result
   }
 
-  private func currentReplayWarnings() async -> [String] {
-    guard live.current.durability.exactlyOnce else { return [] }
-    let warnings: [String]? = await replayWarnings.value {
-      let nodes: [DeploymentFacts.Server] = await monitor.examineTransactionReplay()
-      return [TransactionReplay.warning(about: nodes)].compactMap { $0 }
-    }
-    return warnings ?? []
+  /// A snapshot for the reports that include the redundancy.
+  func checkedSnapshot() async throws -> Snapshot {
+    let nodes = await checkNodes()
+    var result = try await snapshot()
+    result.checkedNodes = nodes
+    return result
+  }
+
+  /// Like ``examineRestarts()``, this adds no connections during a failover.
+  private func checkNodes() async -> [DeploymentFacts.Server] {
+    guard monitor.status.view.allowsLocks else { return [] }
+    return await nodeChecks.value { await monitor.checkNodes() } ?? []
+  }
+
+  private func examineRestarts() async -> [DeploymentFacts.Server] {
+    guard monitor.status.view.allowsLocks else { return [] }
+    let withReplay = live.current.durability.exactlyOnce
+    return await restartChecks.value { await monitor.examineRestarts(withReplay: withReplay) } ?? []
   }
 
   /// The value of `min-replicas-to-write`; nil if no master has it set, or it cannot be read.

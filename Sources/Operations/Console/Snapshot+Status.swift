@@ -47,8 +47,9 @@ extension Snapshot {
     let margin = SentinelMargin(
       reachableCount: monitor.sentinelsReachable, knownCount: monitor.sentinelsKnown)
     let advice = SentinelMargin.advice(masterName: settings.sentinel.master)
-    return [warning, margin.problem.map { "\($0). \(advice)" }].compactMap { $0 }
-      + replayWarnings + unappliedSettings.warnings
+    let replay = TransactionReplay.warning(about: restartFacts)
+    return [warning, margin.problem.map { "\($0). \(advice)" }, replay].compactMap { $0 }
+      + unappliedSettings.warnings
   }
 
   /// The fields about the master and waiting requests, which `status` and `top` share.

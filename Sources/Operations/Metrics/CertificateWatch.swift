@@ -2,6 +2,7 @@
 import Failover
 import NIOSSL
 import Monitor
+import Platform
 import Settings
 import Synchronization
 
@@ -15,6 +16,8 @@ final class CertificateWatch: Sendable {
   private static let serverInterval = Duration.seconds(600)
   /// The same after an attempt that got no certificate.
   private static let retryInterval = Duration.seconds(60)
+  /// The same from just before the expiry, so that status soon shows a renewal.
+  private static let expiredInterval = Duration.seconds(10)
 
   private let files = Mutex<[String: Int]>([:])
   private let servers = Mutex<[NodeAddress: Int]>([:])
@@ -60,8 +63,20 @@ final class CertificateWatch: Sendable {
     for (address, tls) in known where due[address] ?? .now <= .now && !Task.isCancelled {
       let end = await monitor.certificateEnd(of: address, tls)
       if let end { servers.withLock { $0[address] = end } }
-      due[address] = .now + (end == nil ? Self.retryInterval : Self.serverInterval)
+      let now = Int(HostClock.wallMilliseconds / 1000)
+      let left: Int? = servers.withLock { $0[address] }.map { $0 - now }
+      // Sentinel keeps listing a removed server, whose last certificate must not count as expired.
+      if end == nil, let left, Duration.seconds(left) <= Self.expiredInterval {
+        servers.withLock { $0[address] = nil }
+      }
+      due[address] = .now + Self.interval(hasAnswered: end != nil, secondsLeft: left)
     }
+  }
+
+  static func interval(hasAnswered: Bool, secondsLeft: Int?) -> Duration {
+    let usual = hasAnswered ? serverInterval : retryInterval
+    guard let secondsLeft else { return usual }
+    return min(usual, max(expiredInterval, .seconds(secondsLeft) - expiredInterval))
   }
 
   /// When the certificates in a file expire; nil if it cannot be read.

@@ -186,7 +186,12 @@ private final class MetricsHandler: ChannelInboundHandler {
     let query = String(head.uri.dropFirst(path.count + 1))
     let bound = NIOLoopBound((self, context), eventLoop: context.eventLoop)
     Task { [daemon, loop = context.eventLoop] in
-      let snapshot = try? await page == .json ? daemon.statusSnapshot() : daemon.snapshot()
+      let snapshot: Snapshot? =
+        if page.isProbe {
+          try? await daemon.snapshot()
+        } else {
+          try? await page == .json ? daemon.statusSnapshot() : daemon.checkedSnapshot()
+        }
       loop.execute {
         let (handler, context) = bound.value
         handler.send(

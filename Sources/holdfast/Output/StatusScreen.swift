@@ -156,6 +156,10 @@ struct StatusScreen {
     if !status.isNull("durability") {
       text += drawing.field("Durability", status.text("durability"))
     }
+    let unguarded: [String] = (status["unguarded"].elements ?? []).compactMap(\.text)
+    if !unguarded.isEmpty {
+      text += drawing.field("Unguarded", clean(unguarded.joined(separator: ", ")))
+    }
     if status.isTrue("maintenance") {
       text += drawing.field("MAINTENANCE", "fast failover is suspended", .warning)
     }

@@ -17,7 +17,7 @@ NULLABLE = {
 OPTIONAL = {"confirmed-ms", "cut-over-ms", "doubted-ms", "ended-ms", "fenced-ms", "hastened-ms", "odown-ms",
             "promotion-seen-ms", "selected-ms", "unchecked-writes"}
 # Containers whose content depends on timing. The fields of events are a subject of their own.
-OPAQUE = {"fields", "names", "possibly-lost", "troubles"}
+OPAQUE = {"fields", "names", "possibly-lost", "troubles", "unguarded"}
 
 FIELD_NAME = re.compile(r"(?![0-9a-f]{16,}$)[A-Za-z][\w.-]*|\d{4}-\d\d-\d\d")
 DATE = re.compile(r"\d{4}-\d\d-\d\d")

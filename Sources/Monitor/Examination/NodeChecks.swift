@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+import Doctor
+import Failover
+import RESP
+
+// The small part of doctor's examination that status and the metrics repeat.
+extension TopologyMonitor {
+  private static let checksMax = 32
+
+  /// Opens a new connection to each node that a failover relies on, and reads its disk errors.
+  /// Only a node that rejects the connection has a `failure`.
+  package func checkNodes() async -> [DeploymentFacts.Server] {
+    let status = status
+    guard let layout = status.layout else { return [] }
+    let promotable: [NodeAddress] =
+      status.cluster?.shards.flatMap(\.replicas).filter(\.isPromotable).map(\.address)
+      ?? status.replicas.filter { $0.priority > 0 }.map(\.address)
+    let needed: [NodeAddress] = layout.shards.map(\.master) + promotable.filter(layout.isInSync)
+    return await inOrder(nodesInUse.filter { needed.contains($0) }, limit: Self.checksMax) {
+      let commands: [[String]] = [["INFO", "persistence"]]
+      let report = await self.check($0, commands).report
+      guard report.failure != nil else { return report }
+      // Sentinel closes all connections when it reconfigures a node.
+      return await self.check($0, commands).report
+    }
+  }
+
+  /// The nodes in use, with only the facts that decide `isGuarded` and `transactionReplay`.
+  package func examineRestarts(withReplay: Bool) async -> [DeploymentFacts.Server] {
+    let user: String? = withReplay ? configuration.redisCredentials()?.username : nil
+    guard user != nil || status.layout != nil else { return [] }
+    let trial = user.map { DefaultUserTrial(user: $0) }
+    let commands: [[String]] = [["INFO"], ["CONFIG", "GET", GuardMark.parameter]]
+    return await inOrder(nodesInUse, limit: Self.checksMax) { address in
+      var (report, replies) = await self.check(address, commands + (trial?.commands ?? []))
+      guard replies.count > 1 else { return report }
+      report.readSettings(replies[1])
+      report.mayDefaultUserWrite = trial?.mayWrite(replies)
+      return report
+    }
+  }
+
+  private var nodesInUse: [NodeAddress] {
+    let status = status
+    let known: [NodeAddress?]
+    if let cluster = status.cluster {
+      known = cluster.shards.flatMap {
+        [$0.view.address] + $0.replicas.map { Optional($0.address) }
+      }
+    } else {
+      known = [status.view.address] + status.replicas.map { Optional($0.address) }
+    }
+    let foreign = status.cluster?.foreignAddresses ?? []
+    return known.compactMap { $0 }.filter { !foreign.contains($0) }.withoutDuplicates
+  }
+
+  /// - Parameter commands: They begin with `INFO`.
+  private func check(_ address: NodeAddress, _ commands: [[String]]) async
+    -> (report: DeploymentFacts.Server, replies: [RESPValue])
+  {
+    var report = DeploymentFacts.Server(address)
+    let dialer = Dialer(node: address, .operators, configuration, group)
+    do {
+      let replies = try await ask(dialer, commands).replies
+      report.readInfoLines(replies[0])
+      return (report, replies)
+    } catch {
+      // A full node may close the connection without an error reply.
+      if error.failure.isRejection || error.isClosed { report.failure = error.failure.reason }
+      return (report, [])
+    }
+  }
+}
+
+extension ProbeFailure {
+  /// Whether a running server has turned the connection away.
+  package var isRejection: Bool {
+    switch self {
+    case .tls, .authentication: true
+    case .busy(let text): text.contains("max number of clients")
+    case .refused, .unreachable, .timedOut, .malformed: false
+    }
+  }
+}
