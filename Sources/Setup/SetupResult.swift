@@ -32,14 +32,26 @@ extension SetupRequest {
     return try await request.write(file, progress: progress)
   }
 
-  private func write(
-    _ file: ConfigurationFile, progress: @escaping (String) -> Void
-  ) async throws(SetupError) -> SetupResult {
+  private func examine(progress: @escaping (String) -> Void) async throws(SetupError)
+    -> (Discovery, DeploymentFacts)
+  {
     var discovery = try Discovery(self, progress: progress)
     let servers = try await discovery.run()
     let survey = Survey(
       self, sentinels: discovery.sentinels, redis: discovery.redis, target: discovery.target)
-    let facts = try await survey.settledFacts(about: servers, progress: progress)
+    return (discovery, try await survey.settledFacts(about: servers, progress: progress))
+  }
+
+  private func write(
+    _ file: ConfigurationFile, progress: @escaping (String) -> Void
+  ) async throws(SetupError) -> SetupResult {
+    let deadline = ContinuousClock.now + .seconds(DeploymentFacts.formingSeconds)
+    var (discovery, facts) = try await examine(progress: progress)
+    if facts.isForming { progress("Waiting for the new servers to find each other...") }
+    while facts.isForming, .now < deadline {
+      try? await Task.sleep(for: .milliseconds(500))
+      (discovery, facts) = try await examine { _ in }
+    }
     let recommendation = Recommendation(facts, request: self, usesTLS: discovery.target.usesTLS)
     let text = ConfigurationText(
       request: self, target: discovery.target, features: recommendation.features

@@ -92,6 +92,20 @@ struct Survey: Sendable {
 }
 
 extension DeploymentFacts {
+  /// Sentinels learn of each other from messages that each sends every two seconds.
+  static let formingSeconds = 10
+  /// A replica retries its first connection after a second.
+  private static let connectingSeconds = 3
+
+  /// Whether Sentinel's servers look incomplete, but have only just started.
+  var isForming: Bool {
+    let uptimes: [Int] = (sentinels + nodes).compactMap { Int($0.info["uptime_in_seconds"] ?? "") }
+    guard kind == .sentinel, let uptime = uptimes.min() else { return false }
+    let lacksServers = sentinels.count < 3 || nodes.count <= Feature.durabilityReplicasMin
+    return !isolatedSentinels.isEmpty && uptime < Self.formingSeconds
+      || lacksServers && uptime < Self.connectingSeconds
+  }
+
   /// The replicas that answer, but do not follow their master's stream yet.
   var syncingReplicas: [String] {
     nodes.filter {
