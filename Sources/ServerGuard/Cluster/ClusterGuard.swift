@@ -17,7 +17,8 @@ struct ClusterGuard: GuardedTopology {
   let nodes: Servers
 
   func situation(_ disk: DiskState, markAt location: MarkLocation?) async throws -> StartSituation {
-    guard let saved = try file.savedTable(usesTLS: usesTLS), saved.ownMaster != nil else {
+    let lines = try file.savedLines()
+    guard let saved = try file.savedTable(lines, usesTLS: usesTLS), saved.ownMaster != nil else {
       return .decided(.startUnchanged)
     }
     let timeout = file["cluster-node-timeout"].flatMap { Int32($0) } ?? 15_000
@@ -28,7 +29,14 @@ struct ClusterGuard: GuardedTopology {
       let start = ClusterStart(saved: saved, running: running, waiting: waiting)
     {
       let new = (start.unattached + start.members.keys).filter { peers[$0] == nil }
-      guard !new.isEmpty else { return start.situation(peers, timeout: .milliseconds(timeout)) }
+      if new.isEmpty {
+        let situation = start.situation(peers, timeout: .milliseconds(timeout))
+        guard case .masterless(var shard) = situation else { return situation }
+        let ids: [String] = saved.ownShard.map(\.id)
+        shard.clusterNodes = lines.filter { line in ids.contains { line.hasPrefix($0) } }
+          .joined(separator: "\n")
+        return .masterless(shard)
+      }
       for (address, peer) in await nodes.peers(new, markAt: location) {
         peers[address] = peer
         waiting[address] = peer.beacon.flatMap {

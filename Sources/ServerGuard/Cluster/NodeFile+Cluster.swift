@@ -5,7 +5,10 @@ import Glibc
 extension NodeFile {
   /// Reads the node's `nodes.conf`. A new node has none.
   func savedTable(usesTLS: Bool) throws -> ClusterNodeTable? {
-    let lines = try savedLines()
+    try savedTable(savedLines(), usesTLS: usesTLS)
+  }
+
+  func savedTable(_ lines: [Substring], usesTLS: Bool) throws -> ClusterNodeTable? {
     guard !lines.isEmpty else { return nil }
     let port = ports.first { $0.usesTLS == usesTLS }?.number ?? 6379
     let local = NodeAddress(host: "localhost", port: port)
@@ -13,13 +16,6 @@ extension NodeFile {
       throw GuardError("\(clusterStatePath) is not a valid cluster state file")
     }
     return table
-  }
-
-  /// The lines of `nodes.conf` for this node's shard.
-  var savedShard: String {
-    guard isCluster, let shard = try? savedTable(usesTLS: false)?.ownShard else { return "" }
-    return ((try? savedLines()) ?? []).filter { line in shard.contains { line.hasPrefix($0.id) } }
-      .joined(separator: "\n")
   }
 
   /// Whether Redis would accept writes if it started with its files as they are.
@@ -40,7 +36,7 @@ extension NodeFile {
     inDataDirectory(self["cluster-config-file"] ?? "nodes.conf")
   }
 
-  private func savedLines() throws -> [Substring] {
+  func savedLines() throws -> [Substring] {
     if access(clusterStatePath, F_OK) != 0, errno == ENOENT { return [] }
     return try Self.lines(of: clusterStatePath).filter { !$0.hasPrefix("vars ") }
   }

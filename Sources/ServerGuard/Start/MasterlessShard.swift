@@ -29,6 +29,8 @@ struct MasterlessShard {
   var isFailingOver = false
   /// How long ago the master last answered another server's ping.
   var masterSilence: Duration?
+  /// For this node's ``Beacon``.
+  var clusterNodes = ""
 
   var silent: [NodeAddress] { nodes { $0.silence != nil } }
 
@@ -46,6 +48,15 @@ struct MasterlessShard {
     guard var report = peers[node]?.report, report.hasData else { return }
     report.markAsSuccessor()
     peers[node] = .running(report)
+  }
+
+  typealias NewestPeer = (address: NodeAddress, disk: DiskState?)
+
+  /// The peer that was found to have the newest data, unless its files have changed since.
+  func newestPeer(after verdict: StartVerdict, previous: NewestPeer?) -> NewestPeer? {
+    if case .wait(.newerDisk(let peer)) = verdict { return (peer, peers[peer]?.disk) }
+    guard let previous, let disk = peers[previous.address]?.disk else { return previous }
+    return disk == previous.disk ? previous : nil
   }
 
   /// - Parameter now: Milliseconds since 1970.

@@ -15,7 +15,7 @@ final class NodeStart {
   private var lastRead: (of: DiskState, history: WriteHistory?, location: MarkLocation?)?
   /// The stopped master of a waiting replica, which the override makes its successor.
   private var awaitedMaster: NodeAddress?
-  private var newestPeer: NodeAddress?
+  private var newestPeer: MasterlessShard.NewestPeer?
   private var hasWaited = false
   private var warnings: Set<String> = []
 
@@ -68,20 +68,21 @@ final class NodeStart {
     case .decided(let verdict, let master):
       return try await perform(verdict, topology, files, master: master)
     case .masterless(var shard):
-      if let newestPeer { shard.expect(successor: newestPeer) }
+      if let newestPeer { shard.expect(successor: newestPeer.address) }
       if shard.own != shard.master { awaitedMaster = shard.master }
       guard let lastRead, lastRead.of == disk else {
         let (history, location) = disk.hasData ? files.readHistory() : (nil, nil)
         self.lastRead = (disk, history, location)
+        newestPeer = nil
         return .again
       }
       disk.history = lastRead.history
       if shard.mayListen(after: began.duration(to: .now)) {
-        let beacon = Beacon(disk: disk, clusterNodes: files.node.savedShard)
+        let beacon = Beacon(disk: disk, clusterNodes: shard.clusterNodes)
         do { try await server.serve(beacon, for: files.node) } catch { warn("\(error)") }
       }
       let verdict = shard.verdict(disk, timer, now: HostClock.wallMilliseconds)
-      if case .wait(.newerDisk(let peer)) = verdict { newestPeer = peer }
+      newestPeer = shard.newestPeer(after: verdict, previous: newestPeer)
       return try await perform(verdict, topology, files, master: nil)
     }
   }

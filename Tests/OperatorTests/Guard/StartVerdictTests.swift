@@ -129,6 +129,16 @@ import Testing
     #expect(verdict(.masterless(shard), disk(1, 2)) == .startAsSuccessor(of: nodes[0]))
   }
 
+  @Test func theNewestPeerIsForgottenIfItsFilesAreReplaced() {
+    func newest(_ peer: Peer) -> NodeAddress? {
+      shard(own: 0, [1: peer]).newestPeer(after: .wait(.comparing), previous: (nodes[1], log))?
+        .address
+    }
+    #expect(newest(.waiting(Beacon(disk: log))) == nodes[1])
+    #expect(newest(running("slave")) == nodes[1])
+    #expect(newest(.waiting(Beacon(disk: DiskState(content: .snapshot)))) == nil)
+  }
+
   @Test func theNewestPeerIsPromotedEvenWithoutItsMark() {
     var shard = shard(own: 0, [1: running("slave")])
     shard.expect(successor: nodes[1])
