@@ -86,6 +86,20 @@ struct NodeFile: Sendable {
     }
   }
 
+  /// The IP addresses at which this host may reach the node.
+  func localEndpoints(usesTLS: Bool) -> [SocketAddress] {
+    guard let port = ports.first(where: { $0.usesTLS == usesTLS })?.number else { return [] }
+    let loopback: [String: String] = ["0.0.0.0": "127.0.0.1", "::": "::1"]
+    let bound: [SocketAddress] = boundHosts.compactMap {
+      try? SocketAddress(ipAddress: loopback[$0.host] ?? $0.host, port: port)
+    }
+    guard bound.isEmpty, let devices = try? System.enumerateDevices() else { return bound }
+    // `bind` has only names.
+    return devices.compactMap {
+      try? SocketAddress(ipAddress: $0.address?.ipAddress ?? "", port: port)
+    }
+  }
+
   /// Whether a name or an IP address belongs to this host.
   static func isLocal(_ host: String) -> Bool {
     guard let ip = resolve(host), let devices = try? System.enumerateDevices() else { return false }

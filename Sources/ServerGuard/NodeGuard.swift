@@ -13,6 +13,8 @@ struct GuardError: Error, CustomStringConvertible {
 enum Attempt {
   case done(String)
   case waiting(String)
+  /// Waiting is unlikely to help, so only a few more attempts follow.
+  case failing(String)
   /// The attempt has only collected facts for the next one.
   case again
 }
@@ -39,6 +41,7 @@ package struct NodeGuard: Sendable {
   package static let overrideName = "holdfast-force-start"
 
   private static let retryInterval = Duration.milliseconds(250)
+  private static let failingTime = Duration.seconds(2)
   private static let reminderInterval = Duration.seconds(30)
 
   let node: NodeFile
@@ -84,7 +87,8 @@ package struct NodeGuard: Sendable {
       let login =
         try ServerAccess.login(sentinel.username, sentinel.passwordFile, "sentinel.passwordFile")
       return SentinelGuard(
-        file: node, masterName: sentinel.master, seeds: sentinel.addresses, nodes: nodes,
+        file: node, masterName: sentinel.master, seeds: sentinel.addresses,
+        usesTLS: redis.tls.enabled, nodes: nodes,
         sentinels: Servers(try ServerAccess.probe(login, sentinel.tls, redis.addressMap)),
         mayOmitReplica: settings.avoidsSlowNodes && settings.durability.isInSync)
     }
@@ -117,11 +121,18 @@ package struct NodeGuard: Sendable {
   ) async throws -> String {
     var logged: Set<String> = []
     var remindedAt = ContinuousClock.now
+    var failingSince: ContinuousClock.Instant?
     while true {
       switch try await attempt() {
       case .done(let message): return message
       case .again: try await Task.sleep(for: Servers.pollInterval)
+      case .failing(let reason):
+        let since = failingSince ?? .now
+        if since.duration(to: .now) >= Self.failingTime { throw GuardError(reason) }
+        failingSince = since
+        try await Task.sleep(for: Self.retryInterval)
       case .waiting(let reason):
+        failingSince = nil
         if let deadline, .now >= deadline { throw GuardError(reason) }
         let isReminderDue = remindedAt.duration(to: .now) >= Self.reminderInterval
         if isReminderDue { (logged, remindedAt) = ([], .now) }

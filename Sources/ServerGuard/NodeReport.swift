@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Monitor
 
 /// What a node says about its role and its data.
 struct NodeReport: Sendable {
@@ -39,6 +40,15 @@ struct Answers<Value: Sendable>: Sendable {
   var failures: [NodeAddress: ProbeFailure] = [:]
 
   subscript(address: NodeAddress) -> Value? { values[address] }
+
+  /// For a stopping node that is missing from ``values``. Only a busy one is worth a long wait.
+  func attempt(without address: NodeAddress) -> Attempt {
+    switch failures[address] {
+    case .timedOut?: .waiting(silence(of: address))
+    case .busy? where failures[address]?.isRejection == false: .waiting(silence(of: address))
+    default: .failing(silence(of: address))
+    }
+  }
 
   /// Describes why a server is missing from ``values``.
   func silence(of address: NodeAddress) -> String {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import Monitor
+import NIOCore
 import RESP
 
 /// Queries the nodes or the sentinels of a deployment.
@@ -62,6 +63,22 @@ struct Servers: Sendable {
     (self.probe, self.beacons) = (probe, beacons)
     self.beacons?.timeoutMilliseconds = Self.timeoutMilliseconds
     self.probe.timeoutMilliseconds = Self.timeoutMilliseconds
+  }
+
+  /// Returns a copy that reaches a named node without DNS; nil if it is at none of the endpoints.
+  ///
+  /// - Parameter isNode: Whether the copy reaches the right node.
+  func bypassingDNS(
+    for address: NodeAddress, through endpoints: [SocketAddress],
+    isNode: (Servers) async throws -> Bool
+  ) async -> Servers? {
+    guard (try? SocketAddress(ipAddress: address.host, port: 0)) == nil else { return nil }
+    var copy = self
+    for endpoint in endpoints {
+      copy.probe.endpoints[address] = endpoint
+      if (try? await isNode(copy)) == true { return copy }
+    }
+    return nil
   }
 
   func connect(to address: NodeAddress) async throws -> Connection {

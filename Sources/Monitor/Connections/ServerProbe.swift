@@ -39,6 +39,8 @@ package struct ServerProbe: Sendable {
 
   /// The limit for connecting, and for each exchange other than a transfer's.
   package var timeoutMilliseconds: Int64 = 5000
+  /// Where to connect for a name, without DNS. TLS still verifies the name.
+  package var endpoints: [NodeAddress: SocketAddress] = [:]
 
   private let credentials: Credentials?
   private let tls: TLS?
@@ -103,7 +105,7 @@ package struct ServerProbe: Sendable {
   ) async throws(ConnectionError) -> RESPConnection {
     let connection = try await RESPConnection.connect(
       to: address, tls: tls, names: names, timeoutMilliseconds: timeoutMilliseconds,
-      group: MultiThreadedEventLoopGroup.singleton, limits: limits)
+      group: MultiThreadedEventLoopGroup.singleton, endpoint: endpoints[address], limits: limits)
     guard let credentials else { return connection }
     do throws(ConnectionError) {
       let replies = try await connection.ask(

@@ -14,7 +14,7 @@ struct ClusterGuard: GuardedTopology {
   let file: NodeFile
   let seeds: [NodeAddress]
   let usesTLS: Bool
-  let nodes: Servers
+  var nodes: Servers
 
   func situation(_ disk: DiskState, markAt location: MarkLocation?) async throws -> StartSituation {
     let lines = try file.savedLines()
@@ -67,15 +67,31 @@ struct ClusterGuard: GuardedTopology {
     // Simultaneous elections can split the votes, and would choose the same host.
     let lock = try await HostLock(timeout: ContinuousClock.now.duration(to: deadline) / 2)
     defer { lock?.release() }
-    guard let survey = try await surveyIfMaster() else {
-      return .done("The node is not a master with slots.")
+    guard let saved = try file.savedTable(usesTLS: usesTLS), let own = saved.myself,
+      !own.slots.isEmpty
+    else { return .done("The node is not a master with slots.") }
+    var local = self
+    if let address = own.address {
+      let endpoints = file.localEndpoints(usesTLS: usesTLS)
+      let direct = await nodes.bypassingDNS(for: address, through: endpoints) {
+        local.nodes = $0
+        return try await local.table(at: address).myself?.id == own.id
+      }
+      local.nodes = direct ?? nodes
     }
+    let survey = ClusterSurvey(own: own, saved: saved, tables: await local.tables(knownTo: saved))
+    return try await local.handOver(survey, until: deadline)
+  }
+
+  private func handOver(_ survey: ClusterSurvey, until deadline: ContinuousClock.Instant)
+    async throws -> Attempt
+  {
     guard let address = survey.ownAddress else { throw GuardError("the node's address is unknown") }
     let own = await nodes.reports(of: [address])
     if await nodes.isStopped(address, after: own.failures[address]) {
       return .done("The node is not running.")
     }
-    guard let master = own[address]?.identity else { return .waiting(own.silence(of: address)) }
+    guard let master = own[address]?.identity else { return own.attempt(without: address) }
     guard survey.hasMajority else { throw GuardError("no majority of the masters answers") }
     guard !survey.successors.isEmpty else { throw GuardError("no replica can be promoted") }
     for successor in survey.successors {
@@ -101,16 +117,6 @@ struct ClusterGuard: GuardedTopology {
       if !tables.isEmpty, tables.allSatisfy(survey.isReplaced) { return true }
     } while .now < deadline
     return false
-  }
-
-  /// Returns nil if the node would start without slots.
-  private func surveyIfMaster() async throws -> ClusterSurvey? {
-    guard let saved = try file.savedTable(usesTLS: usesTLS), let own = saved.myself,
-      !own.slots.isEmpty
-    else {
-      return nil
-    }
-    return ClusterSurvey(own: own, saved: saved, tables: await tables(knownTo: saved))
   }
 
   private func tables(knownTo saved: ClusterNodeTable) async -> [NodeAddress: ClusterNodeTable] {

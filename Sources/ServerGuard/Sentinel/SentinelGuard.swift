@@ -13,7 +13,8 @@ struct SentinelGuard: GuardedTopology {
   let file: NodeFile
   let masterName: String
   let seeds: [NodeAddress]
-  let nodes: Servers
+  let usesTLS: Bool
+  var nodes: Servers
   let sentinels: Servers
   /// Whether the settings say that daemons confirm writes without a slow replica.
   let mayOmitReplica: Bool
@@ -55,13 +56,29 @@ struct SentinelGuard: GuardedTopology {
   }
 
   func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt {
-    try await handOver(await survey(), until: deadline, mayDelay: true)
+    let survey = await survey()
+    var local = self
+    if let master = survey.master {
+      let ids: [String] = survey.polls.filter { $0.master == master }.compactMap(\.record?.runID)
+      let endpoints = file.localEndpoints(usesTLS: usesTLS)
+      let direct = await nodes.bypassingDNS(for: master, through: endpoints) {
+        // During a failover, the leader still has the old master's ID.
+        let node = try await $0.open(master).report().identity
+        return node.isMaster && ids.allSatisfy { $0 == node.runID } && !ids.isEmpty
+      }
+      local.nodes = direct ?? nodes
+    }
+    return try await local.handOver(survey, until: deadline, mayDelay: true)
+  }
+
+  private func isOwn(_ address: NodeAddress) -> Bool {
+    nodes.probe.endpoints[address] != nil || file.isOwn(address)
   }
 
   private func handOver(
     _ survey: SentinelSurvey, until deadline: ContinuousClock.Instant, mayDelay: Bool
   ) async throws -> Attempt {
-    guard let master = survey.polls.compactMap(\.master).first(where: file.isOwn) else {
+    guard let master = survey.polls.compactMap(\.master).first(where: isOwn) else {
       if survey.isFailingOver { return .waiting("a failover is in progress") }
       if survey.replicas.contains(where: file.isOwn) { return .done("The node is not the master.") }
       throw GuardError(
@@ -71,7 +88,7 @@ struct SentinelGuard: GuardedTopology {
     if await nodes.isStopped(master, after: own.failures[master]) {
       return .done("The node is not running.")
     }
-    guard own[master] != nil else { return .waiting(own.silence(of: master)) }
+    guard own[master] != nil else { return own.attempt(without: master) }
     if let reason = survey.whyNoMajority { throw GuardError(reason) }
     if let reason = survey.whyUnsettled { return .waiting(reason) }
     var site = SentinelHandover.Site(
@@ -105,7 +122,7 @@ struct SentinelGuard: GuardedTopology {
     // Without the permission to end the pause, writes get their replies only when it expires.
     try await Task.sleep(for: .milliseconds(2 * SentinelHandover.renewedPauseMilliseconds))
     // A sentinel that missed the failover would treat the stop as a crash.
-    while await update(survey).polls.compactMap(\.master).contains(where: file.isOwn),
+    while await update(survey).polls.compactMap(\.master).contains(where: isOwn),
       .now < deadline
     {
       try await Task.sleep(for: Servers.pollInterval * 10)
