@@ -285,10 +285,12 @@ enum Templates {
     [Unit]
     # Units stop in reverse order, so the handover still has the network and this host's sentinel.
     Wants=network-online.target
-    After=network-online.target redis-sentinel.service
+    After=network-online.target redis-sentinel.service valkey-sentinel.service
 
     [Service]
     ExecStartPre=/usr/bin/holdfast guard start /etc/redis/redis.conf --config /etc/redis/holdfast.yaml
+    # Some packages' units have a command that would stop Redis before the handover.
+    ExecStop=
     ExecStop=-/usr/bin/holdfast guard stop /etc/redis/redis.conf --config /etc/redis/holdfast.yaml
     # Redis ignores SIGTERM while it writes its append-only file after a full resync, and systemd sends only one.
     # SIGCONT wakes a frozen node. The prefix "+" lifts Debian's sandbox, which forbids a shell.
