@@ -20,13 +20,16 @@ extension NodeFile {
   func removeReplicaOf() throws {
     for file in paths {
       for line in try Self.bytes(of: file).split(separator: UInt8(ascii: "\n")) {
-        let name = Self.arguments(of: Substring(decoding: line, as: UTF8.self)).first
-        guard ["replicaof", "slaveof"].contains(name?.lowercased()) else { continue }
+        guard Self.isReplicaOf(Substring(decoding: line, as: UTF8.self)) else { continue }
         try write(
           "#" + String(repeating: " ", count: line.count - 1), to: file, at: line.startIndex,
           adding: "the master role")
       }
     }
+  }
+
+  static func isReplicaOf(_ line: Substring) -> Bool {
+    ["replicaof", "slaveof"].contains(arguments(of: line).first?.lowercased())
   }
 
   /// Sets or renews the ``GuardMark``.

@@ -24,6 +24,8 @@ protocol GuardedTopology: Sendable {
   /// - Parameter location: Where to read the time marks of running nodes.
   func situation(_ disk: DiskState, markAt location: MarkLocation?) async throws -> StartSituation
   func promote(_ replica: NodeAddress, replacing master: NodeAddress) async throws
+  /// Why the guard could not work with the servers as they are now. Changes nothing.
+  func problems() async throws -> [String]
   /// Throws if further attempts would not help.
   func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt
 }
@@ -63,8 +65,12 @@ package struct NodeGuard: Sendable {
     try Result { try readTopology(of: node) }.mapError(ConfigurationError.init).get()
   }
 
+  func readSettings() throws -> Settings {
+    try Settings.load(file: settingsFile, environment: environment, flags: [])
+  }
+
   private func readTopology(of node: NodeFile) throws -> any GuardedTopology {
-    let settings = try Settings.load(file: settingsFile, environment: environment, flags: [])
+    let settings = try readSettings()
     let (redis, sentinel) = (settings.redis, settings.sentinel)
     guard redis.address == nil else {
       throw GuardError("The guard needs Sentinel or a cluster, but redis.address is set.")

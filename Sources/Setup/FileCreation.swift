@@ -2,7 +2,8 @@
 import Glibc
 
 /// Creates a file that must not exist yet. A failure sets `errno` and leaves no file behind.
-func createFile(_ path: String, _ bytes: [UInt8], mode: mode_t, ownerOf model: stat? = nil) -> Bool
+package func createFile(_ path: String, _ bytes: [UInt8], mode: mode_t, ownerOf model: stat? = nil)
+  -> Bool
 {
   let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
   guard descriptor >= 0 else { return false }

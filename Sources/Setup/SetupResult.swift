@@ -90,8 +90,13 @@ extension SetupRequest {
       .contains { file.hasPrefix("/\($0)/") }
   }
 
+  /// `holdfast guard install` checks the guard's files, which Redis' user reads.
+  private var isForService: Bool {
+    listen == nil && !GuardDropIn.isSettingsFile(absolutePath(output))
+  }
+
   var sandboxWarnings: [String] {
-    guard listen == nil else { return [] }
+    guard isForService else { return [] }
     return Set(namedFiles).sorted().filter(Self.isHidden).map {
       "The systemd service cannot access \($0). Copy the file to /etc/holdfast, and run "
         + "'holdfast init --force' with the new path."
@@ -100,16 +105,22 @@ extension SetupRequest {
 
   /// Names the files that the service's user cannot read, judging by their owner and mode.
   private func permissionWarnings(configuration: String) -> [String] {
-    guard listen == nil, let user = getpwnam(Self.serviceUser)?.pointee else { return [] }
-    return Set(namedFiles.filter { !Self.isHidden($0) } + [configuration]).sorted().filter { file in
+    guard isForService, let user = getpwnam(Self.serviceUser)?.pointee else { return [] }
+    let files: [String] = Set(namedFiles.filter { !Self.isHidden($0) } + [configuration]).sorted()
+    return files.compactMap { file in
       var status = stat()
-      guard stat(file, &status) == 0 else { return false }
+      guard stat(file, &status) == 0 else { return nil }
       let bit: mode_t =
         status.st_uid == user.pw_uid ? 0o400 : status.st_gid == user.pw_gid ? 0o040 : 0o004
-      return status.st_mode & bit == 0
-    }.map {
-      "The service runs as \(Self.serviceUser), which cannot read \($0). Run: "
-        + "chgrp \(Self.serviceUser) \(shellQuoted($0)) && chmod g+r \(shellQuoted($0))"
+      guard status.st_mode & bit == 0 else { return nil }
+      let problem = "The service runs as \(Self.serviceUser), which cannot read \(file)."
+      // Redis or its guard may depend on the file's group.
+      if status.st_gid != 0, status.st_mode & 0o040 != 0 {
+        return "\(problem) Copy it to /etc/holdfast with the group \(Self.serviceUser), and run "
+          + "'holdfast init --force' with the new path."
+      }
+      let quoted = shellQuoted(file)
+      return "\(problem) Run: chgrp \(Self.serviceUser) \(quoted) && chmod g+r \(quoted)"
     }
   }
 }

@@ -42,7 +42,7 @@ package struct ServerProbe: Sendable {
   /// Where to connect for a name, without DNS. TLS still verifies the name.
   package var endpoints: [NodeAddress: SocketAddress] = [:]
 
-  private let credentials: Credentials?
+  let credentials: Credentials?
   private let tls: TLS?
   private let names: NameResolver
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import Failover
 import RESP
 
 /// Finds out which permissions a server denies, for doctor and `holdfast init`.
@@ -71,5 +72,24 @@ extension TopologyMonitor {
     try await PermissionTrials.deniedPermissions(of: permissions, user: user) {
       (commands) async throws(ConnectionError) in try await ask(dialer, commands).replies
     }
+  }
+}
+
+extension ServerProbe {
+  package enum HandoverRole: Sendable { case sentinel, node, clusterNode }
+
+  /// The ACL rules that this login lacks for a guard's handover.
+  package func missingRules(at address: NodeAddress, as role: HandoverRole) async throws(Failure)
+    -> [String]
+  {
+    let needed: [Permission] =
+      switch role {
+      case .sentinel: Feature.fastFailover.permissions(in: .sentinel).filter(\.isForSentinels)
+      case .node: Feature.repointing.permissions(in: .sentinel) + [.clientPause]
+      case .clusterNode: [.clusterFailover]
+      }
+    return try await PermissionTrials.deniedPermissions(
+      of: needed, user: credentials?.username ?? "default"
+    ) { (commands) async throws(Failure) in try await ask(commands, at: address) }.rules
   }
 }

@@ -119,6 +119,14 @@ struct ClusterGuard: GuardedTopology {
     return false
   }
 
+  func problems() async throws -> [String] {
+    let known: [NodeAddress] =
+      try file.savedTable(usesTLS: usesTLS)?.nodes.compactMap(\.address) ?? seeds
+    let problems = await nodes.problems(at: known, as: .clusterNode)
+    guard problems.isEmpty, await nodes.each(known, table).values.isEmpty else { return problems }
+    return ["No node answers CLUSTER NODES. Grant +cluster|nodes to the guard's user."]
+  }
+
   private func tables(knownTo saved: ClusterNodeTable) async -> [NodeAddress: ClusterNodeTable] {
     await nodes.discover(
       from: seeds + saved.nodes.compactMap(\.address), peers: { $0.nodes.compactMap(\.address) },

@@ -130,6 +130,21 @@ struct SentinelGuard: GuardedTopology {
     return .done("Handed over the master role to \(promoted).")
   }
 
+  func problems() async -> [String] {
+    let survey = await survey()
+    if let reason = survey.whyNoMajority { return ["Cannot use the sentinels: \(reason)."] }
+    let isListed = survey.nodes.contains { file.isOwn($0) || file.follows($0) }
+    guard isListed else {
+      return [
+        "The sentinels list neither this node nor its master. Check sentinel.master and "
+          + "replica-announce-ip."
+      ]
+    }
+    let ofSentinels = await sentinels.problems(
+      at: seeds + survey.polls.map(\.address), as: .sentinel)
+    return await nodes.problems(at: survey.nodes, as: .node) + ofSentinels
+  }
+
   @Sendable private func poll(_ sentinel: NodeAddress) async throws -> SentinelPoll {
     try await sentinels.probe.poll(sentinel: sentinel, masterName: masterName)
   }

@@ -51,7 +51,7 @@ final class BeaconServer {
     _ = try await bootstrap.bind(to: address).get()
   }
 
-  private static func context(for node: NodeFile) throws -> NIOSSLContext {
+  static func context(for node: NodeFile) throws -> NIOSSLContext {
     func path(_ directive: String) -> String { node.inDataDirectory(node[directive] ?? directive) }
     let passphrase = Array((node["tls-key-file-pass"] ?? "").utf8)
     let key = try NIOSSLPrivateKey(file: path("tls-key-file"), format: .pem) { $0(passphrase) }

@@ -7,9 +7,9 @@ struct Guard: ParsableCommand {
   static let configuration = CommandConfiguration(
     abstract: "Make it safe to start and stop a Redis node.",
     discussion: """
-      Run these commands on a Redis host, from a systemd drop-in or a container's hooks. They need \
-      no daemon. See guides/guard.md in the manual.
-      """, subcommands: [Start.self, Stop.self])
+      Run these commands on a Redis host. They need no daemon. The drop-in that 'install' writes, \
+      or a container's hooks, run 'start' and 'stop'. See guides/guard.md in the manual.
+      """, subcommands: [Install.self, Check.self, Start.self, Stop.self])
 
   struct Files: ParsableArguments {
     @Argument(

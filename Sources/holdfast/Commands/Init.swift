@@ -198,7 +198,7 @@ struct Init: AsyncParsableCommand {
       check = check.map { "sudo \($0)" + (instance == nil ? "" : " --socket \(socket)") }
     }
     let access = listen == nil ? ["sudo usermod -aG holdfast-clients APP_USER"] : []
-    let steps = [
+    var steps = [
       (
         "Prepare the servers. If they need a login, add an administrator's --user and --askpass:",
         serverCommands.map(clean)
@@ -206,8 +206,12 @@ struct Init: AsyncParsableCommand {
       ("Start the daemon:", start), ("Check the deployment:", check),
       ("Point your app at this socket (see guides/connect.md in the manual):", [clean(socket)]),
       ("Give the app's user access to the socket, then restart the app:", access),
-    ].filter { !$0.1.isEmpty }
-    return steps.enumerated().map { index, step in
+    ]
+    if listen == nil, GuardDropIn.isSettingsFile(file) {
+      let command = "sudo holdfast guard install --config \(shellQuoted(file))"
+      steps = [steps[0], ("Install the guard:", [command])]
+    }
+    return steps.filter { !$0.1.isEmpty }.enumerated().map { index, step in
       "  \(index + 1). \(step.0)\n" + step.1.map { "       \($0)\n" }.joined()
     }.joined()
   }

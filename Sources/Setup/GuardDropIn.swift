@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+
+/// The guard's drop-in for the unit of a node that already runs.
+package struct GuardDropIn {
+  /// The default name of the guard's settings file, beside the node's own.
+  package static let settingsName = "holdfast.yaml"
+
+  package let text: String
+  private let unit: String
+
+  /// - Parameters:
+  ///   - start: The arguments of `guard start`. None may need quoting.
+  ///   - sentinels: The units of this host's sentinels.
+  package init(unit: String, program: String, start: [String], stop: [String], sentinels: [String])
+  {
+    let files = "/etc/redis/redis.conf --config /etc/redis/holdfast.yaml"
+    let template: String = Templates.guardDropIn
+    let others: [String] = sentinels.filter { !template.contains(" \($0)") }
+    self.unit = unit
+    text =
+      template.replacing("/usr/bin/holdfast", with: program)
+      .replacing("redis-server.service.d", with: "\(unit).d")
+      .replacing("After=", with: "After=" + others.map { "\($0) " }.joined())
+      .replacing("start \(files)", with: "start " + start.joined(separator: " "))
+      .replacing("stop \(files)", with: "stop " + stop.joined(separator: " ")) + "\n"
+  }
+
+  package static func path(for unit: String) -> String {
+    "\(directory(for: unit))/redis-guard.conf"
+  }
+
+  private static func directory(for unit: String) -> String { "/etc/systemd/system/\(unit).d" }
+
+  /// Whether a file from `holdfast init` is meant for the guard instead of the daemon.
+  package static func isSettingsFile(_ path: String) -> Bool {
+    path.hasPrefix("/etc/redis/") || path.hasPrefix("/etc/valkey/")
+      || path == "/etc/\(settingsName)"
+  }
+
+  /// Returns the path of the previous file's backup, if there was a previous file.
+  package func write() throws(SetupError) -> String? {
+    let directory = Self.directory(for: unit)
+    guard mkdir(directory, 0o755) == 0 || errno == EEXIST else {
+      throw SetupError("Cannot create \(directory): \(String(cString: strerror(errno))).")
+    }
+    return try ConfigurationFile(Self.path(for: unit), mayReplace: true).write(text) { _ in nil }
+  }
+}
