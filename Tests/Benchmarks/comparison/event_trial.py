@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One routine event under the mixed workload. Prints the result as JSON.
 
-Usage: python3 -m comparison.event_trial TOPOLOGY EVENT ROUND
+Usage: python3 -m comparison.event_trial TOPOLOGY EVENT ROUND [--guard]
 """
 import collections
 import json
@@ -16,6 +16,8 @@ from hostlab.lab import HostLab, Setup
 from routine_events import EVENTS, Event
 from stage import Stage
 from topology import SERVER_TIMEOUT_MILLISECONDS
+
+from .guarded import EVENTS_WITH_GUARD, create_guarded
 
 TOPOLOGIES = ("Sentinel", "Cluster")
 INTERVAL_SECONDS = 0.1
@@ -40,10 +42,11 @@ def measure(lab: HostLab, event: Event) -> dict[str, Any]:
 
 
 def main() -> None:
-    event, number = EVENTS[sys.argv[2]], int(sys.argv[3])
+    events, create = (EVENTS_WITH_GUARD, create_guarded) if "--guard" in sys.argv else (EVENTS, labs.create)
+    event, number = events[sys.argv[2]], int(sys.argv[3])
     setup = Setup.for_round(number, is_cluster=sys.argv[1] == "Cluster",
                             timeout_milliseconds=SERVER_TIMEOUT_MILLISECONDS, has_small_disk=event.needs_small_disk)
-    with labs.create(setup) as lab:
+    with create(setup) as lab:
         try:
             print(json.dumps(measure(lab, event)))
         except RuntimeError as error:

@@ -1,24 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The section `events`: what apps see during crashes, restarts and other routine events, with the recommended setup."""
+"""The sections `events` and `guarded-events`: what apps see during crashes, restarts and other routine events."""
 import itertools
 import json
 
 import children
 from hostlab.oracle import ANOMALIES
-from routine_events import EVENTS
+from routine_events import EVENTS, Event
 
 from .event_trial import TOPOLOGIES
+from .guarded import EVENTS_WITH_GUARD
 from .host_loss import in_namespace
 from .section import Options, Results, Section, paragraph, progress, spread, table
 
 ROUNDS = 3
 
 
-def measure(options: Options) -> Results:
+def measure(options: Options, events: dict[str, Event], *flags: str) -> Results:
+    if unknown := [name for name in options.events if name not in events]:
+        raise RuntimeError(f"unknown event '{unknown[0]}'; choose from {'; '.join(events)}")
     rounds = options.rounds or ROUNDS
     # The slowest come first, so that the last trials end at about the same time.
-    trials = list(itertools.product(reversed(EVENTS), range(rounds), TOPOLOGIES))
-    commands = [in_namespace("event_trial", servers, event, str(number)) for event, number, servers in trials]
+    trials = list(itertools.product(options.events or reversed(events), range(rounds), TOPOLOGIES))
+    commands = [in_namespace("event_trial", servers, event, str(number), *flags) for event, number, servers in trials]
     runs, failures = [], []
     for index, output in children.run_concurrently(commands, options.jobs):
         event, number, servers = trials[index]
@@ -47,7 +50,7 @@ def _row(runs: list[Results]) -> list[str]:
 def markdown(results: Results) -> str:
     tables = []
     for servers in TOPOLOGIES:
-        rows = [[event.title, *_row(runs)] for name, event in EVENTS.items()
+        rows = [[event.title, *_row(runs)] for name, event in EVENTS_WITH_GUARD.items()
                 if (runs := [run for run in results["runs"] if (run["topology"], run["event"]) == (servers, name)])]
         tables.append(table([servers, "Pause", "`UNCERTAIN`", "Other faults"], rows))
     return "\n\n".join([*tables, paragraph(
@@ -55,4 +58,5 @@ def markdown(results: Results) -> str:
         "of any run.")])
 
 
-ROUTINE_EVENTS = Section(measure, markdown)
+ROUTINE_EVENTS = Section(lambda options: measure(options, EVENTS), markdown)
+GUARDED_EVENTS = Section(lambda options: measure(options, EVENTS_WITH_GUARD, "--guard"), markdown)

@@ -7,14 +7,15 @@ from . import page
 from .cluster_cpu import CLUSTER
 from .crashes import CRASHES
 from .durability import DURABILITY
-from .events import ROUTINE_EVENTS
+from .events import GUARDED_EVENTS, ROUTINE_EVENTS
 from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
 from .host_loss import CLUSTER_HOST_LOSS, SENTINEL_HOST_LOSS
 from .section import Results, paragraph, progress
 from .throughput import CPU
 
-SECTIONS = {"events": ROUTINE_EVENTS, "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS,
+SECTIONS = {"events": ROUTINE_EVENTS, "guarded-events": GUARDED_EVENTS,
+            "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS,
             "failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
             "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER, "footprint": FOOTPRINT}
 

@@ -18,6 +18,7 @@ class Options:
     idle_seconds: float
     crashes: int
     jobs: int
+    events: Sequence[str]
 
 
 @dataclass(frozen=True)
