@@ -76,7 +76,7 @@ unpack_packages() {
 
 need_swift() {
   command -v swift >/dev/null && return
-  say "swift is not in PATH: install Swift 6.1 or later from https://www.swift.org/install/ and start again." >&2
+  say "swift is not in PATH: install Swift 6.2 or later from https://www.swift.org/install/ and start again." >&2
   exit 2
 }
 
