@@ -10,6 +10,7 @@ import signal
 import subprocess
 from collections.abc import Callable, Iterable, Mapping
 
+import excerpt
 import topology
 from process_lab import poll
 
@@ -48,8 +49,8 @@ class Tutorial:
         """Returns the commands' output. Raises RuntimeError if one of them fails."""
         assert self.shell.stdin
         self.wait_before(commands)
-        # redis-cli quotes strings only at a terminal.
-        commands = self.localize(commands).replace("redis-cli ", "redis-cli --no-raw ")
+        # redis-cli quotes strings only at a terminal, not in a pipe or a file.
+        commands = re.sub(r"redis-cli (?!.*[|>])", "redis-cli --no-raw ", self.localize(commands))
         self.shell.stdin.write(f"{{ {commands}\n}} > '{self.output}' 2>&1 < /dev/null\n"
                                f"[ $? = 0 ] || exit\ntouch '{self.status}'\n")
         self.shell.stdin.flush()
@@ -63,15 +64,11 @@ class Tutorial:
         return output
 
     def wait_before(self, commands: str) -> None:
-        if "--sentinel &" in commands:
-            self.wait("two replicas", lambda: self.ask(NODES[0], "INFO", "replication").count(b"state=online") == 2)
-        elif commands.startswith("holdfast init"):
+        if commands.startswith("holdfast init"):
             ports = [self.ports[sentinel] for sentinel in SENTINELS]
             self.wait("the sentinels' ports", lambda: all(self.ask(sentinel, "PING") for sentinel in SENTINELS))
             with topology.short_sentinel_timers(ports):
                 self.wait("the sentinels", lambda: all(self.is_ready(sentinel) for sentinel in SENTINELS))
-        elif commands.startswith("holdfast status"):
-            self.wait("a healthy status", lambda: self.holdfast("status").returncode == 0)
         elif commands.startswith("holdfast failovers"):
             self.wait("the report", lambda: "switched" in self.holdfast("failovers", "1", "--json").stdout)
 
@@ -96,10 +93,11 @@ class Tutorial:
         if language == "sh":
             self.run(text)
         elif language == "console":
-            command, _, expected = text.removeprefix("$ ").partition("\n")
-            # The shell may also report the job that was killed.
-            if expected not in (output := self.run(command)):
-                raise RuntimeError(f"the page shows {expected!r}, but the output is {output!r}")
+            for step in re.split(r"(?m)^\$ ", text)[1:]:
+                command, *shown = step.splitlines()
+                # The shell may also report the job that was killed.
+                if missing := excerpt.first_missing(shown, output := self.run(command)):
+                    raise RuntimeError(f"the page shows {missing!r}, but the output is {output!r}")
         elif language == "yaml":
             with open(os.path.join(self.directory, "holdfastd.yaml"), encoding="utf-8") as file:
                 written = "".join(line for line in file if not line.startswith("#"))

@@ -10,6 +10,7 @@ import time
 import traceback
 
 import entrances
+import excerpt
 import operator_view
 import resp
 from lab import Lab
@@ -184,6 +185,11 @@ def failovers(lab):
     wait_until("sentinels that are done", lambda: lab.about_master()[b"flags"] == b"master")
     switched(lab, "kill -9 of the master", kill_under_request)
     check("kill -9 of the master: a request made meanwhile is answered", during[0]() == b"OK")
+
+    command, *shown = excerpt.block_with("journalctl", os.path.join(os.path.dirname(__file__), "README.md"))
+    wait_for_entry(where=lambda entry: re.match(r"failover \d+ \(crash\)", str(entry["MESSAGE"])))
+    missing = excerpt.first_missing(shown, output(*command.removeprefix("$ sudo ").split()))
+    check("the journal has the lines that the README shows", not missing, missing)
 
 
 def is_blocked(lab, command):
