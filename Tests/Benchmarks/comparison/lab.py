@@ -50,11 +50,8 @@ class Lab(ProcessLab):
             name, lambda port: ["redis-server", self._configuration(name, port, self.files.redis), *options],
             self.ports)
 
-    def _sentinel(self, name: str, quorum: int = 2) -> None:
-        text = f"sentinel monitor {MASTER_NAME} {HOST} {self.master_port} {quorum}\n{self.files.sentinel}"
-        _, port = self._on_free_port(
-            name, lambda port: ["redis-sentinel", self._configuration(name, port, text), "--sentinel"], {})
-        self.sentinels.append(port)
+    def sentinel_settings(self) -> str:
+        return self.files.sentinel
 
     def start_single(self) -> None:
         """Starts a master and one sentinel, for measurements that replicas would disturb."""

@@ -3,20 +3,15 @@
 
 import binascii
 import contextlib
-import itertools
 import re
 
-from stored_lab import TIMEOUT_SECONDS, Client, Lab, topology, wait_until
+from stored_lab import Client, Lab, topology, wait_until
+
+from cluster_topology import SLOT_COUNT, SLOTS, ClusterTopology
 
 IDENTITY_FILE = "cluster-identity"
-SHARD_COUNT = 3
-SLOT_COUNT = 16384
-SLOTS = [range(SLOT_COUNT * n // SHARD_COUNT, SLOT_COUNT * (n + 1) // SHARD_COUNT) for n in range(SHARD_COUNT)]
-
-
-def ask(port, *command):
-    with Client((topology.HOST, port), protocol=2) as node:
-        return node(*command)
+# Redis' default, with which the fixtures were recorded.
+NODE_TIMEOUT_MILLISECONDS = 15_000
 
 
 def slot_of(key):
@@ -45,46 +40,20 @@ class ClusterClient(contextlib.ExitStack):
 class ClusterLab(Lab):
     def start_servers(self):
         """Returns before the cluster has formed. `redis` waits for that."""
-        self.bus_ports, self.servers = {}, {}
-        self.masters = [self._add_node() for _ in SLOTS]
-        for epoch, (port, slots) in enumerate(zip(self.masters, SLOTS, strict=True), 1):
-            ask(port, "CLUSTER", "SET-CONFIG-EPOCH", epoch)
-            ask(port, "CLUSTER", "ADDSLOTS", *slots)
-        self._introduce(self.masters)
-
-    def _add_node(self):
-        port = self.processes.free_port()
-        # The default bus port, 10000 above the node's own, could belong to another process.
-        self.bus_ports[port] = self.processes.free_port()
-        self._start_node(port)
-        return port
-
-    def _start_node(self, port):
-        options = ["--cluster-enabled", "yes", "--cluster-port", str(self.bus_ports[port])]
-        options += ["--cluster-config-file", f"{port}.conf", "--cluster-require-full-coverage", "no"]
-        self.servers[port] = self.start_redis(port, *options)
-
-    def _introduce(self, ports):
-        for port, other in itertools.combinations(ports, 2):
-            ask(port, "CLUSTER", "MEET", topology.HOST, other, self.bus_ports[other])
-
-    def _wait_until_formed(self):
-        expected = {"cluster_state:ok", f"cluster_slots_ok:{SLOT_COUNT}"}
-        wait_until(
-            "a formed cluster",
-            lambda: all(expected <= set(ask(port, "CLUSTER", "INFO").split()) for port in self.masters),
-            TIMEOUT_SECONDS,
-        )
+        self.cluster = ClusterTopology()
+        self.cluster.down_after_milliseconds = NODE_TIMEOUT_MILLISECONDS
+        self.cluster.start_masters()
+        self.masters = [shard.master for shard in self.cluster.shards]
 
     def backend_options(self):
-        return ["--cluster", ",".join(f"{topology.HOST}:{port}" for port in self.masters)]
+        return self.cluster.backend_options()
 
     def redis(self):
-        self._wait_until_formed()
+        self.cluster.wait_until_redundant()
         return ClusterClient(self.masters)
 
     def _placeholders(self):
-        ids = {f"${{ID{n}}}": ask(port, "CLUSTER", "MYID") for n, port in enumerate(self.masters)}
+        ids = {f"${{ID{n}}}": self.cluster.node_ids[port] for n, port in enumerate(self.masters)}
         return ids | {f"${{ADDRESS{n}}}": f"{topology.HOST}:{port}" for n, port in enumerate(self.masters)}
 
     def portable_state(self, files):
@@ -103,27 +72,17 @@ class ClusterLab(Lab):
         return super().state_directory(files)
 
     def restart_server(self, daemon):
-        port = self.masters[0]
-        self.servers[port].kill()
-        self.servers[port].wait()
-        self._start_node(port)
-        self._wait_until_formed()
+        self.cluster.kill_master()
+        self.cluster.restart_node(self.masters[0])
+        self.cluster.wait_until_redundant()
         wait_until("a report of the outage", lambda: daemon.ask("HOLDFAST.FAILOVERS"))
 
     def start_replicas(self):
-        replicas = {master: self._add_node() for master in self.masters}
-        self._introduce(list(self.servers))
-        self.replica_ids = [ask(port, "CLUSTER", "MYID") for port in replicas.values()]
-        for master, replica in replicas.items():
-            command = ("CLUSTER", "REPLICATE", ask(master, "CLUSTER", "MYID"))
-            wait_until("a replica that knows its master", lambda port=replica, command=command: ask(port, *command))
-        for master in self.masters:
-            wait_until("an online replica", lambda port=master: "state=online" in ask(port, "INFO", "replication"))
-            wait_until("known replicas", lambda port=master: ask(port, "CLUSTER", "NODES").count("slave") == len(SLOTS))
-        return [self.servers.pop(port) for port in replicas.values()]
+        ports = self.cluster.add_replicas(self.cluster.shards)
+        self.cluster.wait_until_redundant()
+        return [self.cluster.ports[port] for port in ports]
 
     def remove_replicas(self, replicas):
         super().remove_replicas(replicas)
         # A dead replica keeps revocations pending until it is forgotten.
-        for master, node_id in itertools.product(self.masters, self.replica_ids):
-            ask(master, "CLUSTER", "FORGET", node_id)
+        self.cluster.forget_replicas()

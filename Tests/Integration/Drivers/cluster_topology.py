@@ -13,6 +13,7 @@ from topology import HOST
 
 SHARD_COUNT = 3
 SLOT_COUNT = 16384
+SLOTS = [range(SLOT_COUNT * n // SHARD_COUNT, SLOT_COUNT * (n + 1) // SHARD_COUNT) for n in range(SHARD_COUNT)]
 # How long each stage of a slot migration lasts. Waiting for the apps instead would deadlock, because Redis rejects
 # some multi-key commands until the migration ends.
 MIGRATION_STAGE_SECONDS = 1.0
@@ -64,29 +65,46 @@ class ClusterTopology(topology.Topology):
 
     def start_replicated(self) -> None:
         """Starts the nodes and forms the cluster."""
-        bus_ports: dict[int, int] = {}
-        for number in range(1, (1 + self.replicas_per_shard) * SHARD_COUNT + 1):
-            # The default bus port, 10000 above the node's own, could belong to another process.
-            bus_port = self.free_port()
-            _, port = self._redis(f"node{number}", [
-                "--cluster-enabled", "yes", "--cluster-port", str(bus_port),
-                "--cluster-config-file", f"node{number}.conf", "--cluster-require-full-coverage", "no",
-                "--cluster-node-timeout", str(self.down_after_milliseconds)])
-            # Distinct epochs spare the nodes from resolving collisions.
-            ask(port, "CLUSTER", "SET-CONFIG-EPOCH", number)
-            self.node_ids[port], bus_ports[port] = ask(port, "CLUSTER", "MYID").decode(), bus_port
-        ports = list(bus_ports)
-        for index in range(SHARD_COUNT):
-            slots = range(SLOT_COUNT * index // SHARD_COUNT, SLOT_COUNT * (index + 1) // SHARD_COUNT)
-            ask(ports[index], "CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
-            self.shards.append(Shard(ports[index], ports[SHARD_COUNT + index::SHARD_COUNT], set(slots)))
-        for port, other in itertools.combinations(ports, 2):
-            ask(port, "CLUSTER", "MEET", HOST, other, bus_ports[other])
-        for shard in self.shards:
-            for replica in shard.replicas:
-                topology.wait_until("a replica that knows its master", functools.partial(
-                    ask, replica, "CLUSTER", "REPLICATE", self.node_ids[shard.master]))
+        self.start_masters()
+        self.add_replicas(self.shards * self.replicas_per_shard)
         self.wait_until_replicated()
+
+    def start_masters(self) -> None:
+        """Returns before the cluster has formed."""
+        self.shards = [Shard(self._add_node(slots), [], set(slots)) for slots in SLOTS]
+
+    def add_replicas(self, shards: list[Shard]) -> list[int]:
+        """Adds a replica for each entry, and returns their ports before they have synchronized."""
+        ports = [self._add_node() for _ in shards]
+        for shard, port in zip(shards, ports, strict=True):
+            topology.wait_until("a replica that knows its master", functools.partial(
+                ask, port, "CLUSTER", "REPLICATE", self.node_ids[shard.master]))
+            shard.replicas.append(port)
+        return ports
+
+    def forget_replicas(self) -> None:
+        """Removes all replicas, which must have been stopped."""
+        for shard in self.shards:
+            while shard.replicas:
+                node_id = self.node_ids.pop(shard.replicas.pop())
+                for each in self.shards:
+                    ask(each.master, "CLUSTER", "FORGET", node_id)
+
+    def _add_node(self, slots: range = range(0)) -> int:
+        # The default bus port, 10000 above the node's own, could belong to another process.
+        number, bus_port = len(self.ports) + 1, self.free_port()
+        _, port = self._redis(f"node{number}", [
+            "--cluster-enabled", "yes", "--cluster-port", str(bus_port),
+            "--cluster-config-file", f"node{number}.conf", "--cluster-require-full-coverage", "no",
+            "--cluster-node-timeout", str(self.down_after_milliseconds)])
+        # Distinct epochs spare the nodes from resolving collisions.
+        ask(port, "CLUSTER", "SET-CONFIG-EPOCH", number)
+        if slots:
+            ask(port, "CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
+        for other in self.node_ids:
+            ask(other, "CLUSTER", "MEET", HOST, port, bus_port)
+        self.node_ids[port] = ask(port, "CLUSTER", "MYID").decode()
+        return port
 
     def wait_until_redundant(self) -> None:
         for port in self.node_ids:
@@ -154,10 +172,13 @@ class ClusterTopology(topology.Topology):
 
     def restart_killed_master(self) -> None:
         """Waits until the node has rejoined its shard as a replica."""
-        port = self.shards[0].replicas[-1]
+        self.restart_node(self.shards[0].replicas[-1])
+        self.wait_until_replicated()
+
+    def restart_node(self, port: int) -> None:
+        """Starts a killed node again."""
         self.ports[port].wait()
         self.ports[port] = self.run(f"redis{port}", topology.server_program(), self.ports[port].args)
-        self.wait_until_replicated()
 
     def gather_sessions(self, prefix_pattern: str = "") -> None:
         """Moves all sessions to the first shard. Their ids are random, so a crash could otherwise miss them all."""

@@ -316,18 +316,22 @@ class Topology:
             "redis-server", "--bind", HOST, "--port", str(port), "--dir", self.folder, "--save", "",
             "--dbfilename", f"{name}.rdb", "--repl-diskless-sync-delay", "0", *options], self.ports)
 
-    def _sentinel(self, name):
+    def sentinel_settings(self):
+        return (f"sentinel down-after-milliseconds {MASTER_NAME} {self.down_after_milliseconds}\n"
+                f"sentinel failover-timeout {MASTER_NAME} 5000\n"
+                f"sentinel parallel-syncs {MASTER_NAME} 1\n")
+
+    def _sentinel(self, name, quorum=2, settings=None):
         def command(port):
             path = os.path.join(self.folder, f"{name}.conf")
-            with open(path, "w", encoding="ascii") as file:
-                file.write(f"bind {HOST}\nport {port}\ndir {self.folder}\n"
-                           f"sentinel monitor {MASTER_NAME} {HOST} {self.master_port} 2\n"
-                           f"sentinel down-after-milliseconds {MASTER_NAME} {self.down_after_milliseconds}\n"
-                           f"sentinel failover-timeout {MASTER_NAME} 5000\n"
-                           f"sentinel parallel-syncs {MASTER_NAME} 1\n")
+            with open(path, "w", encoding="utf-8") as file:
+                file.write(f"sentinel monitor {MASTER_NAME} {HOST} {self.master_port} {quorum}\n"
+                           f"{settings or self.sentinel_settings()}\n"
+                           f"bind {HOST}\nport {port}\ndir {self.folder}\n")
             return ["redis-sentinel", path, "--sentinel"]
         _, port = self._on_free_port(name, command, {})
         self.sentinels.append(port)
+        return port
 
     def _on_free_port(self, name, command, started):
         """Tries another port where someone was quicker to take it."""

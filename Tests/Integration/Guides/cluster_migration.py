@@ -14,6 +14,7 @@ from typing import Any
 
 import resp
 import topology
+from cluster_topology import ClusterTopology
 from topology import HOST, ask, wait_until
 
 PAGE = "Sources/Documentation/guides/cluster-migration.md"
@@ -66,19 +67,16 @@ def info(port: int, field: str) -> str:
 class Site:
     """A Sentinel deployment, an empty cluster whose first master has a replica, and one host's daemon."""
 
-    def __init__(self, lab: topology.Topology) -> None:
+    def __init__(self, lab: topology.Topology, cluster: ClusterTopology) -> None:
         self.lab = lab
         self.daemon: subprocess.Popen[bytes] | None = None
-        self.servers: dict[int, subprocess.Popen[bytes]] = {}
-        *self.nodes, self.replica = self.start_cluster()
-        # The only failover is the one that the test asks for.
-        lab.down_after_milliseconds = 60_000
+        # The only failover is the one that the test asks for. The cluster keeps Redis' default.
+        lab.down_after_milliseconds, cluster.down_after_milliseconds = 60_000, 15_000
+        cluster.start_masters()
+        self.servers, self.nodes = cluster.ports, [shard.master for shard in cluster.shards]
+        (self.replica,) = cluster.add_replicas(cluster.shards[:1])
         lab.start_replicated()
-        first = ask((HOST, self.nodes[0]), "CLUSTER", "MYID")
-        wait_until("a replica", lambda: ask((HOST, self.replica), "CLUSTER", "REPLICATE", first))
-        wait_until("a cluster", lambda: all(
-            b"cluster_state:ok" in ask((HOST, port), "CLUSTER", "INFO") for port in self.nodes))
-        wait_until("a synchronized replica", lambda: "state=online" in str(ask((HOST, self.nodes[0]), "INFO")))
+        cluster.wait_until_redundant()
         for port in [*lab.ports, *self.servers]:
             ask((HOST, port), "ACL", "SETUSER", "holdfast", *example_rules())
             ask((HOST, port), "ACL", "SETUSER", "admin", "on", f">{ADMIN_PASSWORD}", "~*", "+@all")
@@ -93,21 +91,6 @@ class Site:
             "PATH": os.pathsep.join([os.path.dirname(self.program), os.environ["PATH"]])}
         self.save("redis.password", "CHANGE-ME")
         self.save("admin.password", ADMIN_PASSWORD)
-
-    def start_cluster(self) -> list[int]:
-        buses = {self.lab.free_port(): self.lab.free_port() for _ in range(4)}
-        for number, (port, bus) in enumerate(buses.items()):
-            self.servers[port] = self.lab.run(f"node{number}", topology.server_program(), [
-                "redis-server", "--bind", HOST, "--port", str(port), "--save", "", "--cluster-enabled", "yes",
-                "--cluster-port", str(bus), "--cluster-config-file", f"nodes{number}.conf",
-                "--dbfilename", f"node{number}.rdb", "--repl-diskless-sync-delay", "0"])
-            wait_until("a cluster node", lambda port=port: ask((HOST, port), "PING"))
-            ask((HOST, port), "CLUSTER", "SET-CONFIG-EPOCH", number + 1)
-            if number < 3:
-                ask((HOST, port), "CLUSTER", "ADDSLOTS", *range(number * 16384 // 3, (number + 1) * 16384 // 3))
-            for other in list(buses)[:number]:
-                ask((HOST, port), "CLUSTER", "MEET", HOST, other, buses[other])
-        return list(buses)
 
     def path(self, name: str) -> str:
         return os.path.join(self.lab.folder, name)
@@ -459,13 +442,15 @@ def migrate(site: Site, blocks: list[str]) -> None:
     data.check_move()
 
 
-def failures(steps: list[tuple[int, str, str]], lab: topology.Topology) -> list[tuple[int, str]]:
+def failures(steps: list[tuple[int, str, str]], lab: topology.Topology,
+             cluster: ClusterTopology) -> list[tuple[int, str]]:
     """Takes each block's line, language and text. Returns the line and the text of the first failure, if any."""
     try:
         expect("the page's blocks", [language for _, language, _ in steps], LANGUAGES)
-        migrate(Site(lab), [text for _, _, text in steps])
+        migrate(Site(lab, cluster), [text for _, _, text in steps])
     except (Failure, RuntimeError, subprocess.TimeoutExpired) as failure:
         return [(1, str(failure))]
     finally:
         lab.stop()
+        cluster.stop()
     return []

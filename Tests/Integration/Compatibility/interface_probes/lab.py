@@ -11,6 +11,7 @@ from pathlib import Path
 
 import resp
 import topology
+from topology import MASTER_NAME
 
 from .client import Client
 
@@ -169,7 +170,7 @@ class Lab:
         replicas = [self.start_redis(f"replica{number}", "--replicaof", HOST, str(master)) for number in (1, 2)]
         wait_until("the replicas' first sync", lambda: all(map(self._is_linked, replicas)))
         sentinel = self._start_sentinel(master)
-        daemon = self.start_daemon("replicated", ["--sentinels", f"{HOST}:{sentinel}", "--master", "main"],
+        daemon = self.start_daemon("replicated", ["--sentinels", f"{HOST}:{sentinel}", "--master", MASTER_NAME],
                                    [*LONG_TIMEOUTS, "sentinel.pollMilliseconds=200"])
         daemon.wait_until_ready()
         self._wait_until_healthy(daemon)
@@ -196,11 +197,8 @@ class Lab:
         wait_until("a serving daemon with a linked replica", is_healthy)
 
     def _start_sentinel(self, master):
-        def command(port):
-            settings = [f"bind {HOST}", f"port {port}", f"sentinel monitor main {HOST} {master} 1",
-                        "sentinel down-after-milliseconds main 120000", ""]
-            return ["redis-sentinel", self.write("sentinel.conf", "\n".join(settings)), "--sentinel"]
-        port = self.processes._on_free_port("sentinel", command, {})[1]
+        self.processes.master_port = master
+        port = self.processes._sentinel("sentinel", 1, f"sentinel down-after-milliseconds {MASTER_NAME} 120000")
         # Refresh replica information quickly, and do not enter TILT mode when the machine stalls.
         # Redis 6.2 lacks this command, which only makes the run slower.
         with resp.Connection((HOST, port), TIMEOUT_SECONDS) as sentinel:
