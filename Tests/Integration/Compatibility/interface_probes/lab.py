@@ -76,6 +76,7 @@ class Daemon:
                 raise RuntimeError(f"holdfastd exited: {lab.processes.log_of(name)}")
             return self.call("HOLDFAST.STATUS").kind == "map"
         wait_until(f"the daemon '{name}'", has_started)
+        wait_until(f"the HTTP socket of '{name}'", lambda: self.get("/status.json"))
 
     def connect(self, protocol=3):
         return Client(self.socket, protocol, TIMEOUT_SECONDS)
