@@ -22,7 +22,8 @@ struct Holdfast: AsyncParsableCommand {
       CommandGroup(
         name: "Setup",
         subcommands: [
-          Generate.self, Init.self, Config.self, Reload.self, Cluster.self, Doctor.self,
+          Generate.self, Install.self, Init.self, Config.self, Reload.self, Cluster.self,
+          Doctor.self,
           Version.self,
         ]),
       CommandGroup(

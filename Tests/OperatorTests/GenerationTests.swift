@@ -11,8 +11,10 @@ import Testing
 struct GenerationTests {
   private static let hosts = ["10.1.0.1", "10.1.0.2", "fd00::3"]
 
-  private func blueprint(isCluster: Bool = false) throws -> Blueprint {
-    try Blueprint(hosts: Self.hosts, isCluster: isCluster, maxMemory: "1GB")
+  private func generate(in folder: TestDirectory, isCluster: Bool = false) throws {
+    let blueprint = try Blueprint(hosts: Self.hosts, isCluster: isCluster, maxMemory: "1GB")
+    try GeneratedDirectory.create(
+      "\(folder.path)/out", from: blueprint, .init(), programs: GeneratedFixture.programs)
   }
 
   @Test func exampleFilesMatchTemplates() throws {
@@ -32,13 +34,14 @@ struct GenerationTests {
 
   @Test(arguments: [false, true]) func writesPrivateCompleteFiles(isCluster: Bool) throws {
     let folder = try TestDirectory()
-    try blueprint(isCluster: isCluster).write(to: "\(folder.path)/out")
+    try generate(in: folder, isCluster: isCluster)
     for name in try FileManager.default.subpathsOfDirectory(atPath: folder.path) {
       var status = stat()
       #expect(stat("\(folder.path)/\(name)", &status) == 0 && status.st_mode & 0o077 == 0)
       guard name.hasSuffix(".conf") else { continue }
       let lines = folder.read(name).split(separator: "\n").filter { !$0.hasPrefix("#") }
       #expect(!lines.contains { $0.contains("CHANGE-ME") || $0.contains("10.0.0.1") }, "\(name)")
+      if name.contains("/etc/redis/") { #expect(lines.contains("supervised auto"), "\(name)") }
       guard name.contains("/etc/redis/redis") else { continue }
       #expect(lines.contains("user default off ~* &* +@all") && lines.contains("maxmemory 1gb"))
     }
@@ -53,11 +56,11 @@ struct GenerationTests {
 
   @Test func neverReusesOrReplacesCredentials() throws {
     let folder = try TestDirectory()
-    let (first, second) = (try blueprint(), try blueprint())
-    try first.write(to: "\(folder.path)/out")
-    #expect(throws: SetupError.self) { try second.write(to: "\(folder.path)/out") }
-    #expect(folder.read("out/admin.password") == first.passwords.admin + "\n")
-    #expect(first.passwords.admin != second.passwords.admin)
+    try generate(in: folder)
+    let password = folder.read("out/admin.password")
+    #expect(throws: SetupError.self) { try generate(in: folder) }
+    #expect(folder.read("out/admin.password") == password)
+    #expect(try GeneratedFixture().folder.read("out/admin.password") != password)
   }
 
   @Test func removesPartialOutputAfterFailure() throws {

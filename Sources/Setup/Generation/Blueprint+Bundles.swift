@@ -2,7 +2,7 @@
 import Doctor
 import Failover
 
-// Where a Debian host keeps each file, and which units use it.
+// Each host's first files.
 extension Blueprint {
   package static let appDirectory = "app"
 
@@ -19,79 +19,67 @@ extension Blueprint {
 
     """
 
-  /// Creates a directory with a subdirectory for each server, and one for all app hosts.
-  package func write(to directory: String) throws(SetupError) {
-    var files = [OutputFile(path: "admin.password", text: passwords.admin + "\n")]
-    if !isCluster {
-      files.append(.init(path: "sentinel-admin.password", text: passwords.betweenSentinels + "\n"))
-    }
-    for host in hosts { files += try serverBundle(host).output(in: host) }
-    files += try appBundle().output(in: Self.appDirectory)
-    try OutputFile.write(files, toNew: directory)
+  static func guardDropInPath(of server: Server) -> String {
+    "\(units)/\(server.unit).service.d/redis-guard.conf"
   }
 
-  private func serverBundle(_ host: String) throws(SetupError) -> HostBundle {
-    var bundle = HostBundle(role: .server(address: host))
+  /// The files, still without their passwords.
+  func directory() throws(SetupError) -> GeneratedDirectory {
+    var manifest = Manifest(isCluster: isCluster, hosts: hosts)
+    manifest.addGeneration()
+    var bundles: [HostBundle] = []
+    for host in hosts { bundles.append(try serverBundle(host, running: manifest.servers)) }
+    return GeneratedDirectory(manifest: manifest, bundles: bundles + [try appBundle()])
+  }
+
+  private func serverBundle(_ host: String, running servers: [Server]) throws(SetupError)
+    -> HostBundle
+  {
+    var bundle = HostBundle(host: host)
     // With Sentinel, these features determine the order of the guard's handover.
-    try addSettings(
-      to: &bundle, in: "/etc/redis", named: "holdfast.yaml", .redis,
-      features: isCluster ? [] : [.slowNodes, .durability])
+    try addSettings(to: &bundle, features: isCluster ? [] : [.slowNodes, .durability])
     for node in nodes where node.address.host == host {
-      let unit = isCluster ? "redis-server@\(node.address.port)" : "redis-server"
-      let path = isCluster ? "/etc/redis/redis-\(node.address.port).conf" : "/etc/redis/redis.conf"
-      let dropIn = Templates.guardDropIn.replacing("/etc/redis/redis.conf", with: path)
-        .replacing("redis-server.service.d", with: "\(unit).service.d")
-      bundle.units.append(unit)
-      bundle.add(path, .redis, nodeFile(node))
-      bundle.add("\(Self.units)/\(unit).service.d/redis-guard.conf", .everyone, dropIn + "\n")
-      guard isCluster else { continue }
-      bundle.dataDirectories.append(dataDirectory(of: node))
-      bundle.add("\(dataDirectory(of: node))/nodes.conf", .redis, clusterState(of: node))
+      let server = server(of: node)
+      let dropIn = Templates.guardDropIn.replacing(Server.packaged.path, with: server.path)
+        .replacing("redis-server.service.d", with: "\(server.unit).service.d")
+      bundle.files[server.path] = nodeFile(node)
+      bundle.files[Self.guardDropInPath(of: server)] = dropIn + "\n"
+      if isCluster { bundle.files[server.clusterStatePath] = clusterState(of: node) }
     }
-    if !isCluster {
-      bundle.units.append("redis-sentinel")
-      bundle.add("/etc/redis/sentinel.conf", .redis, sentinelFile(on: host))
-    }
-    for unit in bundle.units {
-      bundle.add("\(Self.units)/\(unit).service.d/address.conf", .everyone, Self.addressDropIn)
+    if !isCluster { bundle.files[Server.sentinel.path] = sentinelFile(on: host) }
+    for server in servers {
+      bundle.files["\(Self.units)/\(server.unit).service.d/address.conf"] = Self.addressDropIn
     }
     return bundle
   }
 
   private func appBundle() throws(SetupError) -> HostBundle {
-    var bundle = HostBundle(role: .app, units: ["holdfastd.socket", "holdfastd.service"])
+    var bundle = HostBundle()
     try addSettings(
-      to: &bundle, in: "/etc/holdfast", named: "holdfastd.yaml", .daemon,
-      features: Feature.recommended(for: isCluster ? .cluster : .sentinel))
-    bundle.add(
-      "\(Self.units)/holdfastd.service.d/servers.conf", .everyone,
+      to: &bundle, features: Feature.recommended(for: isCluster ? .cluster : .sentinel))
+    bundle.files["\(Self.units)/holdfastd.service.d/servers.conf"] =
       "# The unit itself allows only private networks.\n"
-        + "[Service]\nIPAddressAllow=\(hosts.joined(separator: " "))\n")
+      + "[Service]\nIPAddressAllow=\(hosts.joined(separator: " "))\n"
     return bundle
   }
 
-  /// Adds the file that `holdfast init` would write, and the password files that it names.
-  private func addSettings(
-    to bundle: inout HostBundle, in directory: String, named name: String,
-    _ access: HostBundle.Access, features: [Feature]
-  ) throws(SetupError) {
-    func login(_ role: SetupRequest.Role, _ password: String) -> SetupRequest.Login {
-      let path = "\(directory)/\(role.rawValue).password"
-      bundle.add(path, access, password + "\n")
-      return SetupRequest.Login(username: "holdfast", passwordFile: path)
+  /// Adds the file that `holdfast init` would write.
+  private func addSettings(to bundle: inout HostBundle, features: [Feature]) throws(SetupError) {
+    func login(_ role: SetupRequest.Role) -> SetupRequest.Login {
+      SetupRequest.Login(username: "holdfast", passwordFile: bundle.passwordPath(role))
     }
     let role: SetupRequest.Role = isCluster ? .redis : .sentinel
     var request = SetupRequest(addresses: hosts.map { "\(NodeAddress(host: $0, port: role.port))" })
     (request.role, request.isCluster) = (role, isCluster)
-    request.redis = login(.redis, passwords.holdfastAtNodes)
+    request.redis = login(.redis)
     if !isCluster {
       request.master = Self.masterName
-      request.sentinel = login(.sentinel, passwords.holdfastAtSentinels)
+      request.sentinel = login(.sentinel)
     }
     let text = ConfigurationText(
       request: request, target: try Target(request), features: features,
       extras: isCluster && !features.isEmpty ? [("failover.spreadMasters", "true")] : [],
       command: "generate")
-    bundle.add("\(directory)/\(name)", access, text.yaml)
+    bundle.files[bundle.settingsPath] = text.yaml
   }
 }

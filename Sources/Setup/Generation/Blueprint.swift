@@ -4,17 +4,8 @@ import Failover
 import Glibc
 import RESP
 
-/// A new deployment on three hosts: its addresses and its fresh credentials.
+/// A new deployment on three hosts: its addresses and first roles.
 package struct Blueprint {
-  struct Passwords {
-    let admin = randomToken()
-    let holdfastAtNodes = randomToken()
-    let holdfastAtSentinels = randomToken()
-    let replication = randomToken()
-    let sentinelAtNodes = randomToken()
-    let betweenSentinels = randomToken()
-  }
-
   struct Node {
     let id = randomToken()
     let address: NodeAddress
@@ -28,11 +19,10 @@ package struct Blueprint {
   package let hosts: [String]
   let isCluster: Bool
   let maxMemory: String
-  let passwords = Passwords()
   /// Every host has a node of each shard, and at most one master.
   let nodes: [Node]
 
-  package init(hosts given: [String], isCluster: Bool, maxMemory: String) throws(SetupError) {
+  static func checked(hosts given: [String]) throws(SetupError) -> [String] {
     let words = given.flatMap { $0.split { $0 == "," || $0.isWhitespace } }
     let hosts = words.compactMap { Self.canonicalIP(String($0)) }
     guard hosts.count == words.count else {
@@ -47,13 +37,22 @@ package struct Blueprint {
       throw SetupError(
         "Other hosts cannot reach a loopback address. Pass that host's network address.")
     }
+    return hosts
+  }
+
+  package static func checked(maxMemory: String) throws(SetupError) -> String {
     let size = maxMemory.lowercased()
     guard size.hasSuffix("mb") || size.hasSuffix("gb"), let count = UInt32(size.dropLast(2)),
       count > 0
     else { throw SetupError("--maxmemory must be a whole number of mb or gb, such as 512mb.") }
+    return "\(count)\(size.suffix(2))"
+  }
+
+  package init(hosts given: [String], isCluster: Bool, maxMemory: String) throws(SetupError) {
+    let hosts = try Self.checked(hosts: given)
     self.hosts = hosts
     self.isCluster = isCluster
-    self.maxMemory = "\(count)\(size.suffix(2))"
+    self.maxMemory = try Self.checked(maxMemory: maxMemory)
     nodes = (0..<(isCluster ? hosts.count : 1)).flatMap { shard in
       hosts.map { host in
         let address = NodeAddress(host: host, port: SetupRequest.Role.redis.port + shard)
@@ -67,25 +66,22 @@ package struct Blueprint {
       Doctor.subscriptionRule(in: .sentinel), with: Doctor.subscriptionRule(in: .cluster))
     let sections =
       isCluster ? [Templates.clusterNode, Templates.memoryTuning, clusterUsers] : [Templates.node]
-    var file = ServerFile(sections.joined(separator: "\n\n"))
+    var file = ServerFile(template: sections.joined(separator: "\n\n"))
     file.set("port", "\(node.address.port)")
     file.set("bind", Self.bound(node.address.host))
-    file.set("dir", dataDirectory(of: node))
+    file.set("dir", server(of: node).dataDirectory)
     file.set("maxmemory", maxMemory)
     file.set("replica-announce-ip", node.address.host)
     // With Sentinel, a switchover saves the old master's new role.
-    file.enable(
-      user: "holdfast", password: passwords.holdfastAtNodes,
-      adding: [isCluster ? Templates.clusterRules : "+config|rewrite"])
-    file.enable(user: "replica", password: passwords.replication)
+    file.enable(user: "holdfast", adding: [isCluster ? Templates.clusterRules : "+config|rewrite"])
+    file.enable(user: "replica")
     file.set("masteruser", "replica")
-    file.set("masterauth", passwords.replication)
-    file.enable(user: "admin", password: passwords.admin)
+    file.enable(user: "admin")
     file.enable(user: "default")
     if isCluster {
       file.set("cluster-announce-ip", node.address.host)
     } else {
-      file.enable(user: "sentinel", password: passwords.sentinelAtNodes)
+      file.enable(user: "sentinel")
       if !node.isMaster { file.set("replicaof", "\(hosts[0]) \(node.address.port)") }
     }
     return file.text
@@ -93,16 +89,13 @@ package struct Blueprint {
 
   func sentinelFile(on host: String) -> String {
     let name = Self.masterName
-    var file = ServerFile(Templates.sentinel)
+    var file = ServerFile(template: Templates.sentinel)
     file.set("bind", Self.bound(host))
     file.set("sentinel monitor", "\(name) \(hosts[0]) \(SetupRequest.Role.redis.port) 2")
     file.set("sentinel announce-ip", host)
     file.set("sentinel auth-user", "\(name) sentinel")
-    file.set("sentinel auth-pass", "\(name) \(passwords.sentinelAtNodes)")
-    file.set("requirepass", passwords.betweenSentinels)
-    file.enable(user: "holdfast", password: passwords.holdfastAtSentinels)
+    file.enable(user: "holdfast")
     file.set("sentinel sentinel-user", "default")
-    file.set("sentinel sentinel-pass", passwords.betweenSentinels)
     return file.text
   }
 
@@ -122,16 +115,14 @@ package struct Blueprint {
     return lines.joined() + "vars currentEpoch \(masters.count) lastVoteEpoch 0\n"
   }
 
-  func dataDirectory(of node: Node) -> String {
-    "/var/lib/redis" + (isCluster ? "/\(node.address.port)" : "")
-  }
+  func server(of node: Node) -> Server { .node(port: node.address.port, isCluster: isCluster) }
 
   /// Other interfaces stay closed, because a cluster's bus has no password.
   private static func bound(_ host: String) -> String {
     host.hasPrefix("127.") ? host : "\(host) 127.0.0.1"
   }
 
-  private static func canonicalIP(_ text: String) -> String? {
+  static func canonicalIP(_ text: String) -> String? {
     let family = text.contains(":") ? AF_INET6 : AF_INET
     var bytes = [UInt8](repeating: 0, count: 16)
     var buffer = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
@@ -140,9 +131,4 @@ package struct Blueprint {
     else { return nil }
     return String(decoding: buffer.prefix { $0 != 0 }.map { UInt8($0) }, as: UTF8.self)
   }
-}
-
-/// 160 bits from the system's secure generator, in the form of a cluster node's ID.
-private func randomToken() -> String {
-  (0..<40).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
 }

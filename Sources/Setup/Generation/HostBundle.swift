@@ -1,107 +1,130 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One host's files, and the script that installs them there. The script sets the owners, because
-/// their users may not exist where the files are generated.
+/// One host's subdirectory. Updates edit its files instead of writing them again, so that the
+/// operator's own changes stay.
 struct HostBundle {
-  enum Role {
-    case server(address: String)
-    case app
+  static let certificatePath = "/etc/redis/redis.pem"
+  static let keyPath = "/etc/redis/redis.key"
+
+  static let script = """
+    #!/bin/sh
+    # Applies the files beside this script to this host. It is safe to run again.
+    if ! /usr/bin/holdfast install --help 2>/dev/null | grep -q 'holdfast install'; then
+      echo "$0: Install the holdfast package first, or upgrade it. Nothing was changed." >&2
+      exit 1
+    fi
+    exec /usr/bin/holdfast install "$(dirname "$0")" "$@"
+
+    """
+
+  /// A server's address; nil for the app hosts.
+  var host: String?
+  /// The texts by their paths on the host.
+  var files: [String: String] = [:]
+
+  var name: String { host ?? Blueprint.appDirectory }
+  var directory: String { host == nil ? "/etc/holdfast" : "/etc/redis" }
+  var settingsPath: String { directory + (host == nil ? "/holdfastd.yaml" : "/holdfast.yaml") }
+  var authorityPath: String { "\(directory)/ca.pem" }
+
+  func passwordPath(_ role: SetupRequest.Role) -> String {
+    "\(directory)/\(role.rawValue).password"
   }
 
-  /// Who may read an installed file, as options of install(1).
-  enum Access: String {
-    case redis = "-o redis -g redis -m 640"
-    case daemon = "-g holdfastd -m 640"
-    case everyone = "-m 644"
+  func servers(in manifest: Manifest) -> [Server] { host == nil ? [] : manifest.servers }
+
+  subscript(server: Server) -> ServerFile {
+    get { ServerFile(text: files[server.path] ?? "") }
+    set { files[server.path] = newValue.text }
   }
 
-  let role: Role
-  var units: [String] = []
-  var dataDirectories: [String] = []
-  var files: [(path: String, access: Access, text: String)] = []
-
-  mutating func add(_ path: String, _ access: Access, _ text: String) {
-    files.append((path, access, text))
-  }
-
-  func output(in directory: String) -> [OutputFile] {
-    files.map { OutputFile(path: directory + $0.path, text: $0.text) }
-      + [OutputFile(path: "\(directory)/install", text: script, isExecutable: true)]
-  }
-
-  private var script: String {
-    let list = units.joined(separator: " ")
-    let copies =
-      dataDirectories.map { "install -d -o redis -g redis -m 750 \($0)" }
-      + files.map { "put \($0.path) \($0.access.rawValue)" }
-    return #"""
-      #!/bin/sh
-      # Installs the files beside this script, and starts the services that use them.
-      set -eu
-      cd "$(dirname "$0")"
-
-      fail() {
-        echo "$0: $* Nothing was changed." >&2
-        exit 1
-      }
-
-      # Whether a file is absent, or as its package left it.
-      is_unused() {
-        [ -e "$1" ] || return 0
-        case $1 in
-          # A sentinel rewrites its file when it starts.
-          */sentinel.conf) [ "$(grep '^sentinel monitor' "$1")" = 'sentinel monitor mymaster 127.0.0.1 6379 2' ] ;;
-          */holdfastd.yaml) ! grep -Eqv '^ *(#.*|[a-zA-Z]+:)?$' "$1" ;;
-          *) dpkg-query -W -f '${Conffiles}\n' | grep -qF "$1 $(md5sum <"$1" | cut -c 1-32)" ;;
-        esac
-      }
-
-      put() { install -D --backup=numbered ".$1" "$@"; }
-
-      [ $# = 0 ] || fail "This script takes no arguments."
-      [ "$(id -u)" = 0 ] || fail "Run this script as root."
-      [ -x /usr/bin/holdfast ] || fail "Install the holdfast package first."
-      for unit in \#(list); do
-        systemctl cat "$unit" >/dev/null 2>&1 || fail "The unit $unit is missing. Install its package first."
-      done
-      for file in \#(files.map(\.path).joined(separator: " \\\n  ")); do
-        [ -f ".$file" ] || fail "$PWD$file is missing. Copy the whole directory."
-        is_unused "$file" || fail "$file is already configured. To replace it, move it away first."
-      done
-      \#(preparation)
-
-      \#(copies.joined(separator: "\n"))
-
-      systemctl daemon-reload
-      systemctl --quiet enable \#(list)
-      \#(start)
-      echo "Installed. Starting \#(list)."
-
-      """#
-  }
-
-  private var preparation: String {
-    guard case .server(let address) = role else {
-      return "systemctl --quiet stop holdfastd.service"
+  mutating func setPasswords(of manifest: Manifest, at stage: PasswordStage) {
+    func used(_ account: Manifest.Account) -> String { manifest.password(account, stage.used) }
+    func accepted(_ account: Manifest.Account) -> [String] {
+      (stage.oldest...manifest.newestGeneration).map { ">\(manifest.password(account, $0))" }
     }
-    return """
-      hostname -I | tr ' ' '\\n' | grep -qxF \(address) || fail "These files are for the host \(address)."
-      is_unused /etc/redis/redis.conf || fail "This host's Redis is already configured. Use a new host."
-      # The new node would discard the keys of the package's Redis. An empty snapshot is smaller than this.
-      if timeout 10 redis-cli INFO keyspace 2>/dev/null | grep -q '^db' \\
-        || [ -n "$(find /var/lib/redis -type f -size +100c)" ]; then
-        fail "This host's Redis has data. Stop it, and move the contents of /var/lib/redis away."
-      fi
-
-      # The packages have started their servers, which could overwrite the new files.
-      systemctl --quiet disable --now redis-server
-      systemctl stop \(units.joined(separator: " "))
-      """
+    files[passwordPath(.redis)] = used(.holdfast) + "\n"
+    if !manifest.isCluster { files[passwordPath(.sentinel)] = used(.holdfastAtSentinels) + "\n" }
+    for server in servers(in: manifest) {
+      var file = self[server]
+      var accounts: [Manifest.Account] = [.admin, .holdfast, .replica, .sentinel]
+      if server == .sentinel {
+        accounts = [.holdfastAtSentinels, .sentinelAdmin]
+        file.set("sentinel auth-pass", "\(Blueprint.masterName) \(used(.sentinel))")
+        file.set("sentinel sentinel-pass", used(.sentinelAdmin))
+        file.set("requirepass", used(.sentinelAdmin))
+        // Only this line can hold two passwords. It also overrides `requirepass`, and a sentinel
+        // adds it when it rewrites its file.
+        if manifest.newestGeneration > 0, file.lines(of: "user default").isEmpty {
+          file.set("user default", "on ~* &* +@all")
+        }
+      } else {
+        file.set("masterauth", used(.replica))
+      }
+      for account in accounts { file.update(user: account.user, passwords: accepted(account)) }
+      self[server] = file
+    }
   }
 
-  private var start: String {
-    let list = units.joined(separator: " ")
-    guard case .server = role else { return "systemctl start \(list)" }
-    return "# A master's guard may wait for the other hosts.\nsystemctl start --no-block \(list)"
+  mutating func enableTLS(in manifest: Manifest) throws(SetupError) {
+    for server in servers(in: manifest) {
+      // Clients have passwords. A cluster's bus has none, but always requires a certificate.
+      var settings: [(String, String)] = [
+        ("port", "0"), ("tls-port", "\(server.port)"), ("tls-replication", "yes"),
+        ("tls-cert-file", Self.certificatePath), ("tls-key-file", Self.keyPath),
+        ("tls-ca-cert-file", authorityPath), ("tls-auth-clients", "no"),
+      ]
+      if manifest.isCluster { settings.append(("tls-cluster", "yes")) }
+      for (key, value) in settings { self[server].set(key, value) }
+    }
+    guard let text = files[settingsPath], !text.contains("caFile: \(authorityPath)") else { return }
+    var lines = text.split(separator: "\n", omittingEmptySubsequences: false)
+    for role: SetupRequest.Role in manifest.isCluster ? [.redis] : [.sentinel, .redis] {
+      let anchor = "passwordFile: \(passwordPath(role))"
+      guard let index = lines.firstIndex(where: { $0.drop { $0 == " " }.hasPrefix(anchor) }) else {
+        throw SetupError("Cannot add TLS to \(name)\(settingsPath). Restore its line '\(anchor)'.")
+      }
+      let indent = lines[index].prefix { $0 == " " }
+      let added = ["tls:", "  enabled: true", "  caFile: \(authorityPath)"]
+      lines.insert(contentsOf: added.map { "\(indent)\($0)" }, at: index)
+    }
+    files[settingsPath] = lines.joined(separator: "\n")
+  }
+
+  /// Both addresses must be of one family.
+  mutating func replace(address old: String, with new: String) {
+    if host == old { host = new }
+    for (path, text) in files {
+      // Only nodes.conf has an IPv6 address before a port without brackets.
+      let punctuation = old.contains(":") && !path.hasSuffix("/nodes.conf") ? ".:" : "."
+      var result = text
+      for range in text.ranges(of: old).reversed() {
+        let neighbors = text[..<range.lowerBound].suffix(1) + text[range.upperBound...].prefix(1)
+        if neighbors.contains(where: { $0.isHexDigit || punctuation.contains($0) }) { continue }
+        result.replaceSubrange(range, with: new)
+      }
+      files[path] = result
+    }
+  }
+}
+
+extension HostBundle {
+  init(directory: String, host: String?, in manifest: Manifest) throws(SetupError) {
+    self.init(host: host)
+    var required = [settingsPath, passwordPath(.redis)]
+    if manifest.usesTLS {
+      required += [authorityPath] + (host == nil ? [] : [Self.certificatePath, Self.keyPath])
+    }
+    for server in servers(in: manifest) {
+      required.append(server.path)
+      if server != .sentinel { required.append(Blueprint.guardDropInPath(of: server)) }
+      if manifest.isCluster { required.append(server.clusterStatePath) }
+    }
+    if let path = required.first(where: { !FileTree.exists(directory + $0) }) {
+      throw SetupError("\(directory)\(path) is missing. Copy the whole directory.")
+    }
+    for path in Set(required + FileTree.paths(in: "\(directory)/etc").map { "/etc\($0)" }) {
+      files[path] = try FileTree.read(directory + path)
+    }
   }
 }

@@ -6,7 +6,7 @@ struct OutputFile {
   /// Relative to the output directory.
   let path: String
   let text: String
-  var isExecutable = false
+  var mode: mode_t = 0o600
 
   /// Writes all files or none. The directory must be new, so that no credentials are ever replaced.
   static func write(_ files: [OutputFile], toNew directory: String) throws(SetupError) {
@@ -14,7 +14,9 @@ struct OutputFile {
     func failure(_ path: String) -> SetupError {
       let reason = String(cString: strerror(errno))
       let fix =
-        errno == ENOENT ? "Create its parent directory" : "Name a new directory with --output"
+        errno == ENOENT
+        ? "Create its parent directory"
+        : "Name a new directory with --output, or change this one with --update"
       for path in created.reversed() { remove(path) }
       return SetupError("Cannot create \(path): \(reason). \(fix).")
     }
@@ -27,7 +29,7 @@ struct OutputFile {
         }
         path += "/\(name)"
       }
-      guard createFile(path, Array(file.text.utf8), mode: file.isExecutable ? 0o700 : 0o600) else {
+      guard createFile(path, Array(file.text.utf8), mode: file.mode) else {
         throw failure(path)
       }
       created.append(path)

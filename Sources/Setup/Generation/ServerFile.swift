@@ -1,36 +1,88 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 
-/// A Redis or Sentinel configuration file, made by filling in one of the ``Templates``.
+/// The lines of a Redis or Sentinel configuration file.
+///
+/// A *key* is a directive's name. For directives that set several independent things, it includes
+/// the first argument, as in `user admin`.
 struct ServerFile {
   private var lines: [String]
 
-  /// Replaces the first paragraph, which tells the reader how to use an example.
-  init(_ template: String) {
-    let all = template.split(separator: "\n", omittingEmptySubsequences: false).map { String($0) }
+  init(text: String) {
+    lines = text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline)
+      .map { String($0) }
+    if lines.last == "" { lines.removeLast() }
+  }
+
+  /// Replaces the first paragraph of one of the ``Templates``, which says how to use an example.
+  init(template: String) {
     lines = [
       "# Written by 'holdfast generate'. The server records its state in this file, so never copy",
       "# it between running hosts, and never put an earlier version back.",
     ]
-    lines += all.drop { !$0.isEmpty }
+    lines += ServerFile(text: template).lines.drop { !$0.isEmpty }
   }
 
   var text: String { lines.map { "\($0)\n" }.joined() }
 
-  /// Replaces a directive's line in the template, or appends one if the template lacks it.
-  mutating func set(_ directive: String, _ value: String) {
-    let line = "\(directive) \(value)"
-    if let index = index(of: directive) { lines[index] = line } else { lines += ["", line] }
+  var keys: [String] { lines.compactMap(Self.key) }
+
+  func lines(of key: String) -> [String] { lines.filter { Self.key($0) == key } }
+
+  /// What follows the key in its last line.
+  func arguments(of key: String) -> [String] {
+    Array(Self.words(lines(of: key).last ?? "").dropFirst(Self.words(key).count))
+  }
+
+  /// Replaces a key's last line, or else its commented example, or else appends a line.
+  mutating func set(_ key: String, _ value: String) {
+    let line = "\(key) \(value)"
+    let index = lines.lastIndex { Self.key($0) == key } ?? indexOfExample(key)
+    if let index { lines[index] = line } else { lines += ["", line] }
+  }
+
+  /// Puts the new lines last, where they also override the directive's other names.
+  mutating func replace(_ key: String, with new: [String]) {
+    lines = lines.filter { Self.key($0) != key } + new
   }
 
   /// Enables one of the template's ACL users, with its rules.
-  mutating func enable(user: String, password: String = "", adding rules: [String] = []) {
-    guard let index = index(of: "user \(user)") else { preconditionFailure("no user \(user)") }
-    let words = lines[index].dropFirst().split(separator: " ")
-      .map { $0.hasPrefix(">") ? ">\(password)" : String($0) }
+  mutating func enable(user: String, adding rules: [String] = []) {
+    guard let index = indexOfExample("user \(user)") else { preconditionFailure("no user \(user)") }
+    lines[index] = ([String(lines[index].dropFirst())] + rules).joined(separator: " ")
+  }
+
+  /// Replaces an existing user's passwords, unless they are nil, and appends rules.
+  mutating func update(user: String, passwords: [String]? = nil, adding rules: [String] = []) {
+    guard let index = lines.lastIndex(where: { Self.key($0) == "user \(user)" }) else { return }
+    var words = lines[index].split(whereSeparator: \.isWhitespace).map { String($0) }
+    if let passwords {
+      let position = words.firstIndex(where: Self.isPassword) ?? words.endIndex
+      words.removeAll(where: Self.isPassword)
+      words.insert(contentsOf: passwords, at: position)
+    }
     lines[index] = (words + rules).joined(separator: " ")
   }
 
-  private func index(of directive: String) -> Int? {
-    lines.firstIndex { $0.hasPrefix("\(directive) ") || $0.hasPrefix("#\(directive) ") }
+  /// A server rewrites the rule `>PASSWORD` as `#HASH`.
+  static func isPassword(_ rule: String) -> Bool { rule.hasPrefix(">") || rule.hasPrefix("#") }
+
+  static func words(_ line: String) -> [String] {
+    (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map {
+      String(decoding: $0, as: UTF8.self)
+    }
+  }
+
+  private static func key(_ line: String) -> String? {
+    guard !line.hasPrefix("#") else { return nil }
+    let words = line.split(maxSplits: 2, whereSeparator: \.isWhitespace)
+    guard words.count > 1, !words[0].hasPrefix("#") else { return nil }
+    let name = words[0].lowercased()
+    let hasSubject = ["user", "sentinel", "client-output-buffer-limit"].contains(name)
+    return hasSubject ? "\(name) \(words[1])" : name
+  }
+
+  private func indexOfExample(_ key: String) -> Int? {
+    lines.firstIndex { $0.hasPrefix("#\(key) ") }
   }
 }

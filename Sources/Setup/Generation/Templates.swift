@@ -15,6 +15,8 @@ enum Templates {
     bind 0.0.0.0
     protected-mode no
 
+    \(supervision)
+
     # Detect connections from dead hosts (seconds).
     tcp-keepalive 60
 
@@ -101,6 +103,11 @@ enum Templates {
     latency-monitor-threshold 100
     """
 
+  private static let supervision = """
+    # Tell systemd when the server is ready. The units of Redis' own packages wait for that, but do not turn it on.
+    supervised auto
+    """
+
   static let memoryTuning = """
     # Free memory in the background. Otherwise removing a large key blocks every client, and can cause a failover.
     \(Doctor.lazyFreeParameters.map { "\($0) yes" }.joined(separator: "\n"))
@@ -162,6 +169,8 @@ enum Templates {
     port 26379
     bind 0.0.0.0
     protected-mode no
+
+    \(supervision)
 
     # A writable working directory.
     dir /var/lib/redis
@@ -234,6 +243,8 @@ enum Templates {
     port 6379
     bind 0.0.0.0
     protected-mode no
+
+    \(supervision)
 
     cluster-enabled yes
 

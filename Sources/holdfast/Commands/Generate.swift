@@ -5,34 +5,104 @@ import Wording
 
 struct Generate: ParsableCommand {
   static let configuration = CommandConfiguration(
-    abstract: "Write the files for a new deployment on three Debian hosts.",
+    abstract: "Write or update the files for a deployment on three Debian hosts.",
     discussion: """
       Creates a directory with each host's Redis and Sentinel (or cluster) configuration, fresh \
-      passwords, the guard's systemd drop-in and the app hosts' configuration. It contacts no host \
-      and overwrites nothing. For servers that already run, use 'holdfast init'.
+      passwords, the guard's systemd drop-in and the app hosts' configuration. It contacts no \
+      host. For servers that were set up in another way, use 'holdfast init'.
 
-        holdfast generate 10.0.0.1 10.0.0.2 10.0.0.3
+        holdfast generate 10.0.0.1 10.0.0.2 10.0.0.3 --tls
+
+      Only --update, --replace, --rotate-passwords and --renew-certificates change an existing \
+      directory. They take no addresses, and keep your edited settings. See guides/changes.md in the manual.
       """)
 
   @Argument(help: ArgumentHelp("The three hosts' IP addresses.", valueName: "address"))
-  var hosts: [String]
+  var hosts: [String] = []
   @Flag(help: "Use a cluster of three shards instead of Sentinel, with three nodes on each host.")
   var cluster = false
-  @Option(help: ArgumentHelp("The memory limit of each Redis node.", valueName: "size"))
-  var maxmemory = Blueprint.defaultMaxMemory
-  @Option(help: ArgumentHelp("The directory to create.", valueName: "path"), completion: .directory)
+  @Option(
+    help: ArgumentHelp(
+      "The memory limit of each Redis node. (default: \(Blueprint.defaultMaxMemory))",
+      valueName: "size"))
+  var maxmemory: String?
+  @Option(
+    help: ArgumentHelp("The directory to create or update.", valueName: "path"),
+    completion: .directory)
   var output = "deployment"
+  @Flag(help: "Encrypt all connections, with certificates from a private CA.") var tls = false
+  @Option(
+    help: ArgumentHelp(
+      "Use TLS with your own ca.pem, IP.pem and IP.key from this directory.", valueName: "path"),
+    completion: .directory)
+  var certificates: String?
+  @Flag(help: "Update an existing directory, and keep its secrets.") var update = false
+  @Option(
+    help: ArgumentHelp("Replace a lost host. The addresses may be equal.", valueName: "old=new"))
+  var replace: [String] = []
+  @Flag(help: "Replace every password.") var rotatePasswords = false
+  @Flag(help: "Issue new certificates from the private CA.") var renewCertificates = false
+
+  private var isUpdate: Bool { update || !replace.isEmpty || rotatePasswords || renewCertificates }
+
+  func validate() throws {
+    if isUpdate, !hosts.isEmpty || cluster {
+      throw ValidationError(
+        "An update takes no addresses or --cluster. To change an address, use --replace.")
+    }
+    if replace.count > 1 { throw ValidationError("Run generate once for each --replace.") }
+    if renewCertificates, certificates != nil {
+      throw ValidationError("To renew your own certificates, use --update --certificates.")
+    }
+  }
 
   func run() throws {
-    let blueprint: Blueprint
+    var changes = GeneratedDirectory.Changes()
+    (changes.enablesTLS, changes.certificates) = (tls, certificates)
+    (changes.rotatesPasswords, changes.renewsCertificates) = (rotatePasswords, renewCertificates)
+    var blueprint: Blueprint?
     do throws(SetupError) {
-      blueprint = try Blueprint(hosts: hosts, isCluster: cluster, maxMemory: maxmemory)
+      if let text = replace.first { try changes.setReplacement(text) }
+      if !isUpdate {
+        blueprint = try Blueprint(
+          hosts: hosts, isCluster: cluster, maxMemory: maxmemory ?? Blueprint.defaultMaxMemory)
+      } else if let maxmemory {
+        changes.maxMemory = try Blueprint.checked(maxMemory: maxmemory)
+      }
     } catch {
       throw ValidationError(error.description)
     }
-    do throws(SetupError) { try blueprint.write(to: output) } catch {
-      throw Failure(error.description)
+    let programs = Programs { try Subprocess.run($0) }
+    do {
+      if let blueprint {
+        try GeneratedDirectory.create(output, from: blueprint, changes, programs: programs)
+        printFirstSteps(blueprint)
+      } else {
+        let hosts = try GeneratedDirectory.update(output, changes, programs: programs)
+        let new = changes.replacement?.new
+        printUpdateSteps(hosts.filter { $0 == new } + hosts.filter { $0 != new })
+      }
+    } catch {
+      throw Failure("\(error)")
     }
+  }
+
+  private func printUpdateSteps(_ hosts: [String]) {
+    put(
+      """
+      Updated \(clean(absolutePath(output))).
+
+      Copy each subdirectory to its host, and run in this order (see guides/changes.md in the manual):
+      \((hosts + [Blueprint.appDirectory]).map { "  sudo \($0)/install" }.joined(separator: "\n"))
+
+      """)
+    if rotatePasswords { put("Run that list three times, but not generate again.\n") }
+    if tls || certificates != nil {
+      put("Read that page first: turning TLS on needs an outage, and a new CA three updates.\n")
+    }
+  }
+
+  private func printFirstSteps(_ blueprint: Blueprint) {
     let packages = cluster ? "redis-server" : "redis-server, redis-sentinel"
     put(
       """

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+
+/// A deployment's certificates: the operator's, or those of a private CA made with `openssl`.
+struct Certificates {
+  static let directoryName = "tls"
+
+  private static let trusted = "ca.pem"
+  private static let authority = "private-ca"
+  private static let authorityDays = 7300
+  private static let hostDays = 730
+
+  /// The texts by file name.
+  private var files: [String: String] = [:]
+
+  init() {}
+
+  init(directory: String) throws(SetupError) {
+    for path in FileTree.paths(in: directory) where path.hasSuffix(".pem") || path.hasSuffix(".key")
+    {
+      files[String(path.dropFirst())] = try FileTree.read(directory + path)
+    }
+  }
+
+  /// In reverse order of their names, so that a private CA is saved before anything relies on it.
+  var output: [OutputFile] {
+    files.sorted { $0.key > $1.key }.map { .init(path: "\(Self.directoryName)/\($0)", text: $1) }
+  }
+
+  /// A host gets no key but its own.
+  func add(to bundle: inout HostBundle) {
+    bundle.files[bundle.authorityPath] = files[Self.trusted]
+    guard let host = bundle.host else { return }
+    bundle.files[HostBundle.certificatePath] = files["\(host).pem"]
+    bundle.files[HostBundle.keyPath] = files["\(host).key"]
+  }
+
+  /// Leaves every host with a valid certificate, or throws.
+  mutating func update(
+    for hosts: [String], importing source: String?, renews: Bool, _ programs: Programs
+  ) throws {
+    if let source {
+      for host in hosts
+      where FileTree.exists("\(source)/\(host).crt") && !FileTree.exists("\(source)/\(host).pem") {
+        throw SetupError("Rename \(source)/\(host).crt to \(host).pem.")
+      }
+      let present = hosts.filter { FileTree.exists("\(source)/\($0).pem") }
+      for name in [Self.trusted] + present.flatMap({ ["\($0).pem", "\($0).key"] }) {
+        files[name] = try FileTree.read("\(source)/\(name)")
+      }
+    }
+    guard files[Self.trusted]?.contains("PRIVATE KEY") != true else {
+      throw SetupError("\(Self.trusted) goes to every host, so remove the private key from it.")
+    }
+    let scratch = "/tmp/holdfast-tls-\(randomToken())"
+    defer { try? FileTree.remove(scratch) }
+    guard mkdir(scratch, 0o700) == 0 else { throw FileTree.failure("create", scratch) }
+    for (name, text) in files { try FileTree.write(text, to: "\(scratch)/\(name)") }
+    let openSSL = OpenSSL(directory: scratch, programs: programs)
+    if files[Self.trusted] == nil { try openSSL.createAuthority() }
+    for host in hosts {
+      if renews || files["\(host).pem"] == nil || files["\(host).key"] == nil {
+        guard FileTree.exists("\(scratch)/\(Self.authority).key") else {
+          throw SetupError(
+            "Without \(Self.directoryName)/\(Self.authority).key, no certificate can be issued. "
+              + "Pass \(Self.trusted), \(host).pem and \(host).key with --certificates.")
+        }
+        try openSSL.issue(for: host)
+      }
+      try openSSL.verify(host)
+    }
+    self = try Certificates(directory: scratch)
+  }
+
+  private struct OpenSSL {
+    let directory: String
+    let programs: Programs
+
+    func createAuthority() throws {
+      try create(
+        authority, subject: "Holdfast CA \(randomToken().prefix(8))", days: authorityDays,
+        extensions: ["basicConstraints=critical,CA:true", "keyUsage=critical,keyCertSign"])
+      try FileTree.write(
+        FileTree.read("\(directory)/\(authority).pem"), to: "\(directory)/\(trusted)")
+    }
+
+    func issue(for host: String) throws {
+      try create(
+        host, subject: host, days: hostDays,
+        extensions: [
+          "basicConstraints=critical,CA:false", "keyUsage=critical,digitalSignature",
+          "extendedKeyUsage=serverAuth,clientAuth", "subjectAltName=IP:\(host)",
+        ],
+        signer: ["-CA", "\(directory)/\(authority).pem", "-CAkey", "\(directory)/\(authority).key"])
+    }
+
+    func verify(_ host: String) throws {
+      let (certificate, key) = ("\(directory)/\(host).pem", "\(directory)/\(host).key")
+      // The servers also connect to each other.
+      for purpose in ["sslserver", "sslclient"] {
+        let result = try programs.run([
+          "openssl", "verify", "-trusted", "\(directory)/\(trusted)", "-untrusted", certificate,
+          "-purpose", purpose, "-verify_ip", host, certificate,
+        ])
+        guard result.status == 0 else {
+          throw SetupError(
+            "\(host).pem must be current, issued by a CA in \(trusted) for that IP address, and "
+              + "valid for servers and clients. Pass such a file with --certificates. "
+              + "--renew-certificates works only while \(trusted) contains the private CA.")
+        }
+      }
+      let expected = try programs.require([
+        "openssl", "x509", "-in", certificate, "-noout", "-pubkey",
+      ])
+      let actual = try programs.run(["openssl", "pkey", "-in", key, "-passin", "pass:", "-pubout"])
+      guard actual.output == expected else {
+        throw SetupError("\(host).key must be the unencrypted key of \(host).pem.")
+      }
+    }
+
+    private func create(
+      _ name: String, subject: String, days: Int, extensions: [String], signer: [String] = []
+    ) throws {
+      let key = "\(directory)/\(name).key"
+      try programs.require([
+        "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out",
+        key,
+      ])
+      let request = [
+        "openssl", "req", "-new", "-x509", "-config", "/dev/null", "-key", key, "-days", "\(days)",
+        "-subj", "/CN=\(subject)", "-out", "\(directory)/\(name).pem",
+      ]
+      try programs.require(request + signer + extensions.flatMap { ["-addext", $0] })
+    }
+  }
+}

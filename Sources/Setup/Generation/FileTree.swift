@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+import Glibc
+import Settings
+
+/// Reads and replaces the text files of a generated directory or a host.
+enum FileTree {
+  private static let bytesMax = 1 << 20
+
+  static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
+
+  static func read(_ path: String) throws(SetupError) -> String {
+    let bytes: [UInt8]
+    do throws(Files.Failure) { bytes = try Files.read(path, bytesMax: bytesMax).bytes } catch {
+      throw SetupError("Cannot read \(path): \(error.reason).")
+    }
+    guard let text = String(validating: bytes, as: UTF8.self) else {
+      throw SetupError("\(path) is not UTF-8 text. Convert it, or move it away.")
+    }
+    return text
+  }
+
+  /// The files below a directory, except hidden ones. Each path begins with a slash.
+  static func paths(in directory: String) -> [String] {
+    names(in: directory).filter { !$0.hasPrefix(".") }.flatMap { name -> [String] in
+      let path = "\(directory)/\(name)"
+      return isDirectory(path) ? paths(in: path).map { "/\(name)\($0)" } : ["/\(name)"]
+    }
+  }
+
+  /// Creates or atomically replaces a file. Missing directories are private if the file is.
+  static func write(_ text: String, to path: String, mode: mode_t = 0o600, ownerOf: stat? = nil)
+    throws(SetupError)
+  {
+    let slashes = path.indices.filter { path[$0] == "/" }
+    for end in slashes { mkdir(String(path[..<end]), mode & 0o077 == 0 ? 0o700 : 0o755) }
+    let directory = slashes.last.map { String(path[...$0]) } ?? "./"
+    let temporary = "\(directory).holdfast-new"
+    unlink(temporary)
+    guard createFile(temporary, Array(text.utf8), mode: mode, ownerOf: ownerOf),
+      rename(temporary, path) == 0
+    else { throw failure("write", path) }
+    // Callers rely on the order of their writes, even after a power cut.
+    let descriptor = open(directory, O_RDONLY | O_CLOEXEC)
+    fsync(descriptor)
+    close(descriptor)
+  }
+
+  /// Removes a file or a whole directory, if it exists.
+  static func remove(_ path: String) throws(SetupError) {
+    if isDirectory(path) { for name in names(in: path) { try remove("\(path)/\(name)") } }
+    guard Glibc.remove(path) == 0 || errno == ENOENT else { throw failure("remove", path) }
+  }
+
+  /// Returns a descriptor that excludes other processes until it is closed.
+  static func lock(_ directory: String) throws(SetupError) -> Int32 {
+    let descriptor = open(directory, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { throw failure("open", directory) }
+    guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
+      close(descriptor)
+      throw SetupError("Another command is using \(directory). Wait until it has finished.")
+    }
+    return descriptor
+  }
+
+  static func failure(_ action: String, _ path: String) -> SetupError {
+    let reason = String(cString: strerror(errno))
+    return SetupError("Cannot \(action) \(path): \(reason).")
+  }
+
+  private static func isDirectory(_ path: String) -> Bool {
+    var status = stat()
+    return lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
+  }
+
+  private static func names(in directory: String) -> [String] {
+    guard let stream = opendir(directory) else { return [] }
+    defer { closedir(stream) }
+    var names: [String] = []
+    while let entry = readdir(stream) {
+      names.append(
+        withUnsafeBytes(of: &entry.pointee.d_name) {
+          String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+        })
+    }
+    return names.filter { $0 != "." && $0 != ".." }.sorted()
+  }
+}

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+// A further installation, which applies what has changed in the generated directory.
+extension Installer {
+  mutating func update(from installed: Manifest) async throws {
+    let addsTLS = try manifest.usesTLS && !hasTLS()
+    if addsTLS { try await requireNoUnencryptedServer() }
+    // A guard that closes its connections can look like a failed handshake.
+    let census = try await checkedCensus(of: manifest.hosts, allowsMismatch: isForced || addsTLS)
+    let stage = try await nextStage(after: installed.stage, census)
+    bundle.setPasswords(of: manifest, at: stage)
+    let files = try changedStaticFiles()
+    let pending = record.pending.union(files.keys)
+    let certificates = [bundle.authorityPath, HostBundle.certificatePath]
+    let renews = !pending.isDisjoint(with: certificates)
+    guard certificates.contains(where: { files[$0] == nil }) || addsTLS || isForced else {
+      throw SetupError(
+        "The other hosts may not trust the new certificate yet. Install a ca.pem with both CAs "
+          + "everywhere first, or use --force.")
+    }
+    let changes = try servers.map(changes)
+    if servers.first == .sentinel, !changes[0].isEmpty || renews {
+      try await requireOthersReady(toRestart: .sentinel)
+    }
+
+    try begin(at: stage)
+    // The guard's file disagrees with the nodes' until those have TLS too.
+    try put(files, isChecked: !addsTLS || servers.isEmpty)
+    try record.save(pending: pending)
+    for (path, text) in staticFiles { try record.save(text, as: path) }
+    // A restarted sentinel could not connect to a node whose certificate has expired.
+    if renews { try await reloadCertificates() }
+    for (server, changes) in zip(servers, changes) {
+      try host.createDataDirectory(of: server)
+      guard !changes.isEmpty || renews else { continue }
+      if try await !applyWhileRunning(changes, to: server) {
+        try await restart(server, with: changes, waits: census.masters != nil)
+      }
+    }
+    if servers.isEmpty, !pending.isEmpty, try host.isActive(Self.daemonUnit) {
+      let needsRestart = !pending.allSatisfy(isCredential)
+      try host.systemctl(needsRestart ? "restart" : "reload", Self.daemonUnit)
+    }
+    for (path, text) in bundle.files { try record.save(text, as: path) }
+    try record.save(pending: [])
+    try await finish(at: stage, masters: census.masters)
+  }
+
+  private func hasTLS() throws -> Bool {
+    try record.location(of: bundle.authorityPath) != nil
+      && servers.allSatisfy {
+        try ServerFile(text: record.text(of: $0.path) ?? "").keys.contains("tls-port")
+      }
+  }
+
+  private func reloadCertificates() async throws {
+    guard let own = bundle.host else { return }
+    for node in servers where try node != .sentinel && host.isActive(node.unit) {
+      // Redis then rereads all of its TLS files.
+      try await client.require(
+        ["CONFIG", "SET", "tls-cert-file", HostBundle.certificatePath], at: node.address(on: own))
+    }
+  }
+
+  private func requireNoUnencryptedServer() async throws {
+    let census = await DeploymentClient(manifest: manifest, authorityFile: nil)
+      .census(of: manifest.hosts)
+    guard let address = census.answers.keys.first else { return }
+    throw SetupError(
+      "\(address) runs without TLS, and could not reach servers that use it. Stop Redis on all "
+        + "servers first; see guides/changes.md in the manual.")
+  }
+
+  private func nextStage(after installed: PasswordStage?, _ census: Census) async throws
+    -> PasswordStage
+  {
+    var current = installed
+    // An app host that has missed a rotation must catch up even while a server is down.
+    if servers.isEmpty, let used = installed?.used, used < manifest.newestGeneration,
+      await client.isRejected(generation: used)
+    {
+      current = nil
+    }
+    var obstacle = census.failures.keys.first.map { "\($0) does not answer" }
+    if !isForced, let server = census.unmanaged {
+      obstacle = "\(server) is not generated. Change its passwords by hand, and use --force"
+    }
+    func next(apps: [Int]) -> PasswordStage {
+      .next(
+        after: current, newest: manifest.newestGeneration,
+        servers: census.answers.values.map(\.passwords), isComplete: obstacle == nil,
+        apps: apps)
+    }
+    if let current, let obstacle, current.oldest != manifest.newestGeneration {
+      log("The password rotation cannot advance, because \(obstacle).")
+    }
+    let unhindered = next(apps: [])
+    guard !servers.isEmpty, !isForced, unhindered.oldest != current?.oldest else {
+      return unhindered
+    }
+    let apps = try await client.appGenerations(in: census)
+    for (app, generation) in apps where generation < unhindered.oldest {
+      log("The old passwords stay valid until app/install has run on \(app).")
+    }
+    return next(apps: Array(apps.values))
+  }
+
+  private func isCredential(_ path: String) -> Bool {
+    [".password", ".pem", ".key"].contains { path.hasSuffix($0) }
+  }
+
+  /// The new texts, with the edits that were made on this host.
+  private func changedStaticFiles() throws -> [String: String] {
+    var changed: [String: String] = [:]
+    for (path, text) in staticFiles {
+      let isRecorded = try record.text(of: path) == text
+      if !FileTree.exists(path) || isCredential(path) && !isRecorded {
+        changed[path] = text
+      } else if !isRecorded {
+        changed[path] = try host.merge(
+          into: path, old: record.location(of: path) ?? "/dev/null", new: source + path)
+      }
+    }
+    return changed
+  }
+
+  /// Restores the previous files if the daemon or the guard rejects the new ones.
+  private func put(_ files: [String: String], isChecked: Bool) throws {
+    guard !files.isEmpty else { return }
+    let previous = try files.keys.filter(FileTree.exists).map { ($0, try FileTree.read($0)) }
+    do {
+      for (path, text) in files { try host.put(text, at: path) }
+      try isChecked ? checkFiles() : host.systemctl("daemon-reload")
+    } catch {
+      for path in Set(files.keys).subtracting(previous.map(\.0)) { try FileTree.remove(path) }
+      for (path, text) in previous { try host.put(text, at: path) }
+      try host.systemctl("daemon-reload")
+      throw error
+    }
+    log("Updated \(files.keys.sorted().joined(separator: ", ")).")
+  }
+
+  private func changes(of server: Server) throws -> [DirectiveChange] {
+    guard try !host.isUnused(server.path), let old = try record.text(of: server.path) else {
+      throw SetupError(
+        "\(server.path) has lost its settings and role. Restore it, or rebuild the host.")
+    }
+    return try DirectiveChange.between(ServerFile(text: old), bundle[server])
+  }
+
+  /// Returns false if the server must restart instead. A sentinel has no `CONFIG SET`.
+  private func applyWhileRunning(_ changes: [DirectiveChange], to server: Server)
+    async throws -> Bool
+  {
+    guard let own = bundle.host, server != .sentinel, try host.isActive(server.unit) else {
+      return false
+    }
+    let address = server.address(on: own)
+    var needsRestart = changes.contains { $0.command == nil }
+    var applied = ServerFile(text: try record.text(of: server.path) ?? "")
+    for change in changes {
+      guard let command = change.command else { continue }
+      if case .error(let text) = try await client.ask(command, at: address) {
+        guard text.contains("immutable") || text.contains("protected") else {
+          // The reply can quote a password.
+          throw SetupError("\(address) rejects '\(change.key)' in \(source)\(server.path).")
+        }
+        needsRestart = true
+        continue
+      }
+      // If a later change fails, the operator may revert this one too.
+      try await client.require(["CONFIG", "REWRITE"], at: address)
+      applied.replace(change.key, with: bundle[server].lines(of: change.key))
+      try record.save(applied.text, as: server.path)
+    }
+    if !needsRestart { log("Reconfigured \(server.unit) without a restart.") }
+    return !needsRestart
+  }
+
+  private func restart(_ server: Server, with changes: [DirectiveChange], waits: Bool) async throws
+  {
+    try await requireOthersReady(toRestart: server)
+    log("Restarting \(server.unit).")
+    // Until it has stopped, the server or its guard may rewrite the file.
+    try host.systemctl("stop", server.unit)
+    var file = ServerFile(text: try FileTree.read(server.path))
+    for change in changes { change.apply(to: &file) }
+    try host.put(file.text, at: server.path)
+    try record.save(bundle[server].text, as: server.path)
+    try host.systemctl("start", "--no-block", server.unit)
+    guard waits, let own = bundle.host else { return }
+    try await wait(
+      for: manifest.hosts, limit: server == .sentinel ? Self.failoverTime : Self.syncTime
+    ) {
+      $0.whyUnready([server.address(on: own)]).map { "\($0); see journalctl -u \(server.unit)" }
+    }
+  }
+
+  private func requireOthersReady(toRestart server: Server) async throws {
+    guard !isForced, try host.isActive(server.unit) else { return }
+    try await wait(for: otherHosts, limit: Self.failoverTime) { census in
+      census.whyUnready(otherHosts.map(server.address)).map {
+        "\(server.unit) must restart, but \($0); repair that server first, or use --force"
+      }
+    }
+  }
+}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import Glibc
+
+/// `holdfast install`: applies one subdirectory of a generated deployment to this host. It makes
+/// its checks before it changes anything, and each step can be repeated after an interruption.
+package struct Installer {
+  /// Long enough for the servers' own failover.
+  static let failoverTime = Duration.seconds(45)
+  static let syncTime = Duration.seconds(900)
+  static let program = "/usr/bin/holdfast"
+  static let daemonUnit = "holdfastd.service"
+
+  let source: String
+  let manifest: Manifest
+  var bundle: HostBundle
+  let host: DebianHost
+  let record: InstallRecord
+  let client: DeploymentClient
+  /// Whether to go on although other hosts are unhealthy or have old passwords.
+  let isForced: Bool
+  let log: (String) -> Void
+  private var hasBegun = false
+
+  package init(
+    directory: String, isForced: Bool, programs: Programs, log: @escaping (String) -> Void
+  ) throws {
+    guard geteuid() == 0 else { throw SetupError("Run this command as root.") }
+    source = absolutePath(directory)
+    guard FileTree.exists("\(source)/\(Manifest.fileName)"), FileTree.exists("\(source)/etc") else {
+      throw SetupError(
+        "\(source) is not a host's complete subdirectory. If 'holdfast generate' was interrupted, "
+          + "repeat it. Then copy the whole subdirectory.")
+    }
+    manifest = try Manifest(directory: source)
+    bundle = try HostBundle(directory: source, host: manifest.host, in: manifest)
+    host = DebianHost(programs: programs, hosts: manifest.hosts)
+    record = InstallRecord(of: bundle, from: source)
+    client = DeploymentClient(
+      manifest: manifest, authorityFile: manifest.usesTLS ? source + bundle.authorityPath : nil)
+    (self.isForced, self.log) = (isForced, log)
+  }
+
+  var servers: [Server] { bundle.servers(in: manifest) }
+  var otherHosts: [String] { manifest.hosts.filter { $0 != bundle.host } }
+  var units: [String] {
+    servers.isEmpty ? ["holdfastd.socket", Self.daemonUnit] : servers.map(\.unit)
+  }
+  /// The files that no server rewrites.
+  var staticFiles: [String: String] {
+    bundle.files.filter { path, _ in
+      path.hasPrefix("/etc/") && !servers.contains { $0.path == path }
+    }
+  }
+
+  package mutating func run() async throws {
+    umask(0o022)
+    do {
+      try host.require(units: units, address: bundle.host)
+      mkdir(InstallRecord.root, 0o700)
+      let lock = try FileTree.lock(InstallRecord.root)
+      defer { close(lock) }
+      if let installed = try installedManifest() {
+        try await update(from: installed)
+      } else {
+        try await setUpBlankHost()
+      }
+    } catch {
+      throw SetupError(
+        "\(error) " + (hasBegun ? "Correct that, and run install again." : "Nothing was changed."))
+    }
+  }
+
+  /// Ends the checks.
+  mutating func begin(at stage: PasswordStage) throws {
+    hasBegun = true
+    try record.save(manifest, stage: stage)
+  }
+
+  /// Returns nil for a blank host, and throws for one that belongs to something else.
+  private func installedManifest() throws -> Manifest? {
+    if record.isUnfinished { return nil }
+    if let installed = try record.manifest(), FileTree.exists(bundle.passwordPath(.redis)) {
+      try manifest.requireSuccessor(of: installed)
+      return try !servers.isEmpty && servers.map(\.path).allSatisfy(host.isUnused) ? nil : installed
+    }
+    let password = try? FileTree.read(bundle.passwordPath(.redis))
+    if password?.split(separator: "\n").first == manifest.password(.holdfast, 0)[...],
+      record.location(of: bundle.settingsPath) != nil
+    {
+      // Holdfast 1.1 installed this host.
+      var installed = manifest
+      installed.stage = PasswordStage(oldest: 0, used: 0)
+      return installed
+    }
+    let paths = Set(bundle.files.keys).union(servers.isEmpty ? [] : [Server.packaged.path])
+    let used = try paths.sorted().filter { try !host.isUnused($0) }
+    guard used.isEmpty else {
+      throw SetupError(
+        "This host is already configured, but not from this directory. To replace that setup, "
+          + "move these files away: \(used.joined(separator: ", ")).")
+    }
+    return nil
+  }
+
+  /// Asks the servers, and throws if they contradict the files.
+  func checkedCensus(of hosts: [String], allowsMismatch: Bool) async throws -> Census {
+    try await wait(for: hosts, limit: Self.failoverTime) { census in
+      if let mismatch = census.mismatch, !allowsMismatch { throw SetupError(mismatch) }
+      return census.survivor.map {
+        "the replaced host \($0) is still running; shut it down, or reverse the --replace"
+      }
+    }
+  }
+
+  /// Asks the servers until `obstacle` returns nil.
+  @discardableResult
+  func wait(for hosts: [String], limit: Duration, obstacle: (Census) async throws -> String?)
+    async throws -> Census
+  {
+    let began = ContinuousClock.now
+    var logged: Set<String> = []
+    while true {
+      let census = await client.census(of: hosts)
+      guard let reason = try await obstacle(census) else { return census }
+      guard .now < began + limit else { throw SetupError("Cannot continue, because \(reason).") }
+      if .now > began + .seconds(3), logged.insert(reason).inserted { log("Waiting: \(reason).") }
+      try await Task.sleep(for: .seconds(1))
+    }
+  }
+
+  /// Checks the installed files before a service depends on them.
+  func checkFiles() throws {
+    try host.systemctl("daemon-reload")
+    let nodes = servers.filter { $0 != .sentinel }.map(\.unit)
+    let check =
+      nodes.isEmpty
+      ? ["config", "check", bundle.settingsPath] : ["guard", "check", "--offline"] + nodes
+    try host.programs.require([Self.program] + check)
+  }
+
+  /// Starts what is not running, and waits for it if the deployment has its masters.
+  func finish(at stage: PasswordStage, masters: [NodeAddress]?) async throws {
+    try host.systemctl("enable", units: units)
+    guard let own = bundle.host else {
+      try host.systemctl("start", units: units)
+      if stage.used > 0, let masters {
+        try await client.record(generation: stage.used, on: masters)
+      }
+      return report(isFinal: stage.used == manifest.newestGeneration)
+    }
+    // A guard may wait for the other hosts.
+    try host.systemctl("start", "--no-block", units: units)
+    guard masters != nil else { return log("Installed. Starting \(units.joined(separator: " ")).") }
+    try await joinAndForget(own)
+    report(isFinal: stage.oldest == manifest.newestGeneration)
+  }
+
+  private func report(isFinal: Bool) {
+    if manifest.newestGeneration == 0 { return log("Installed.") }
+    log(
+      isFinal
+        ? "Installed. This host has only the newest passwords."
+        : "Installed. The password rotation is unfinished, so run install on every host again.")
+  }
+
+  private func joinAndForget(_ own: String) async throws {
+    let census = try await wait(for: manifest.hosts, limit: Self.syncTime) { census in
+      let steps = census.clusterSteps(for: own)
+      // A step fails until the nodes know each other, and the next census then repeats it.
+      for step in steps { _ = try? await client.ask(step.command, at: step.node) }
+      return census.whyUnready(census.addresses(on: [own]))
+        ?? steps.first.map { "\($0.node) needs \($0.command.joined(separator: " "))" }
+    }
+    // A reset sentinel relearns only the servers that are running.
+    guard census.failures.isEmpty, !census.outdatedSentinels.isEmpty else { return }
+    func waitForAll() async throws {
+      try await wait(for: manifest.hosts, limit: Self.failoverTime) {
+        $0.whyUnready($0.addresses(on: manifest.hosts))
+      }
+    }
+    for sentinel in census.outdatedSentinels {
+      try await waitForAll()
+      try await client.require(["SENTINEL", "RESET", Blueprint.masterName], at: sentinel)
+      log("Sentinel \(sentinel) has forgotten the replaced host.")
+    }
+    try await waitForAll()
+  }
+}
