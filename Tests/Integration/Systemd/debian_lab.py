@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The walkthrough's deployment, with the interface that the steps in ../Runbooks expect of a lab."""
 import re
+import ssl
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -28,9 +29,18 @@ class Server:
         self.lab, self.host, self.port = lab, host, port
         self.name = self.address = f"{host}:{port}"
 
-    def connect(self):
+    def open(self):
         connection = resp.Connection((self.host, self.port), timeout=30)
-        connection.call("AUTH", "admin", self.lab.password("admin"))
+        authority = self.lab.app.path("/etc/holdfast/ca.pem")
+        if authority.exists():
+            context = ssl.create_default_context(cafile=authority)
+            connection.socket = context.wrap_socket(connection.socket, server_hostname=self.host)
+        return connection
+
+    def connect(self):
+        connection = self.open()
+        user, account = ("default", "sentinel-admin") if self.port == SENTINEL_PORT else ("admin", "admin")
+        connection.call("AUTH", user, self.lab.password(account))
         return connection
 
     def ask(self, *command):
@@ -108,9 +118,6 @@ class DebianLab(OperatorSteps):
 
     def available(self, servers):
         return [server for server in servers if server.host in self.hosts]
-
-    def register(self, node, shard):
-        shard.append(node)
 
     def settled_master(self, shard=0):
         roles = {node: node.ask("ROLE") for node in self.shards[shard]}

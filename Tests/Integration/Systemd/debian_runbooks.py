@@ -1,19 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the runbooks on the walkthrough's deployment. Each leaves it healthy for the next."""
-import contextlib
-
-import replacement
 import resp
 import restore
 import topology
 import upgrade
-from debian_lab import SENTINEL_PORT, SERVER_HOSTS, Server, check
+from debian_lab import SERVER_HOSTS, check
+from debian_load import undisturbed
 from operator_steps import expect
-from pages import COLD_START, NODES, PATCHING
+from pages import COLD_START, PATCHING
 from process_lab import poll
-from upgrade_load import TAGS, Load, counter
+from upgrade_load import TAGS
 
-SPARE_HOST = "10.0.0.5"
 # Adds $version of a package to the host's repository. Its installation fails while /etc/broken exists.
 PUBLISH = r"""
 mkdir -p sample/{DEBIAN,etc}
@@ -29,21 +26,9 @@ dpkg-scanpackages . | sudo tee Packages
 """
 
 
-@contextlib.contextmanager
-def undisturbed(lab, event):
-    """Counts on every shard, through one connection, while the block runs."""
-    topology.ask(lab.socket, "DEL", *(f"{tag}counter" for tag in TAGS))
-    with Load([counter], lab.socket, pause=0.05) as load:
-        load.wait_for_progress()
-        yield
-        load.wait_for_progress()
-    check(f"each of {load.rounds[counter] * len(TAGS)} writes during {event} ran once", not load.failures,
-          load.failures.get(counter))
-    lab.check_doctor(event)
-
-
 def patch(lab):
-    hosts = [lab.hosts[address] for address in SERVER_HOSTS]
+    addresses = sorted(node.host for node in lab.shards[0])
+    hosts = [lab.hosts[address] for address in addresses]
     for host in hosts:
         host.run(f"version=1{PUBLISH}sudo dpkg --install sample.deb; echo edited | sudo tee /etc/sample")
         host.run(f"version=2{PUBLISH}")
@@ -54,6 +39,7 @@ def patch(lab):
 
     # An operator's shell does not exit when a command fails.
     script = "set +e\n" + (PATCHING.settle_cluster if lab.is_cluster else PATCHING.settle_sentinel) + PATCHING.patch
+    script = script.replace(" ".join(SERVER_HOSTS), " ".join(addresses))
     with undisturbed(lab, "patching"):
         hosts[0].run("sudo touch /etc/broken")
         lab.app.run(script, status=100)
@@ -61,7 +47,7 @@ def patch(lab):
         check("a failed upgrade ends the loop", actual == ["2 half-configured edited", *["1 installed edited"] * 2],
               actual)
         hosts[0].run("sudo rm /etc/broken")
-        lab.run_with_reboots(script, SERVER_HOSTS)
+        lab.run_with_reboots(script, addresses)
         expect("the packages", states(), ["2 installed edited"] * 3)
     journal = "".join(host.guard_log() for host in hosts)
     check("every handover finished", "did not finish" not in journal, journal)
@@ -71,13 +57,19 @@ def upgrade_redis(lab):
     """Debian has one Redis release, but a reinstallation runs the same package scripts as an upgrade."""
     upgraded = set()
 
+    def outdated(host):
+        return sorted(lab.hosts[host].run(PATCHING.list_outdated).split())
+
     def install(server):
         if server.host not in upgraded:
             upgraded.add(server.host)
-            lab.hosts[server.host].run(f"sudo apt-get -y install --reinstall {lab.packages}")
+            lab.hosts[server.host].run(f"sudo apt-get -y install --reinstall redis-tools {lab.packages}")
+            expect("units with the old binary", outdated(server.host),
+                   [f"redis-server@{port}.service" for port in lab.ports if lab.is_cluster])
 
     with undisturbed(lab, "the Redis upgrade"):
         upgrade.follow(lab, install)
+    expect("units with the old binary", [unit for host in upgraded for unit in outdated(host)], [])
 
 
 def restore_backup(lab):
@@ -98,39 +90,6 @@ def restore_backup(lab):
         lab.on_node(node, 'sudo test ! -e "$dir/holdfast-force-start"')
     lab.spread_masters()
     lab.check_doctor("the restore")
-
-
-def replace_host(lab, dead, new):
-    lab.lose_host(dead)
-    lab.add_host(new)
-    lab.terminal.repeat("sudo holdfast status || true", lab.app_host, lambda status: "SERVING" in status)
-    # A rebuilt host has a new SSH key.
-    lab.app.run(f"ssh-keygen -R {dead}; scp holdfast_*.deb {new}:")
-    lab.hosts[new].run(f"sudo apt install -y {lab.packages} ./holdfast_*.deb\n{NODES.stop_new_host}")
-    addresses = {"dead_host": dead, "new_host": new}
-    lab.terminal.run(NODES.install_generated_files, lab.app_host, **addresses)
-    nodes = [Server(lab, new, port) for port in lab.ports]
-    if lab.is_cluster:
-        lab.terminal.run(NODES.prepare_generated_cluster, new)
-        replacement.join_cluster(lab, nodes)
-    else:
-        replacement.join_sentinels(lab, *nodes, Server(lab, new, SENTINEL_PORT), lab.password("sentinel-admin"))
-    lab.terminal.run(NODES.replace_seed, lab.app_host, config=lab.config, **addresses)
-    for node in lab.shards[0]:
-        lab.on_node(node, NODES.replace_seed.splitlines()[0], config="/etc/redis/holdfast.yaml", **addresses)
-    lab.wait_until_healthy()
-
-
-def replace(lab):
-    # Only the first host's generated redis.conf has no replicaof.
-    with undisturbed(lab, "the rebuild of the first host"):
-        replace_host(lab, SERVER_HOSTS[0], SERVER_HOSTS[0])
-    with undisturbed(lab, "the replacement of a master's host at a new address"):
-        masters = [lab.master(shard).host for shard in range(len(lab.shards))]
-        replace_host(lab, next(host for host in masters if host != SERVER_HOSTS[0]), SPARE_HOST)
-    with undisturbed(lab, "the new host's reboot"):
-        lab.run_with_reboots(f"ssh -o ServerAliveInterval=5 {SPARE_HOST} sudo reboot || true", [SPARE_HOST])
-        lab.spread_masters()
 
 
 def cold_start(lab):
@@ -175,4 +134,4 @@ def remove_package(lab):
 
 
 RUNBOOKS = {"cold-start": cold_start, "remove": remove_package, "patch": patch, "upgrade": upgrade_redis,
-            "restore": restore_backup, "replace": replace}
+            "restore": restore_backup}

@@ -9,16 +9,22 @@ import traceback
 
 import children
 import resp
-from debian_host import PACKAGES, Host
+from debian_changes import STEPS
+from debian_host import HERE, PACKAGES, Host
 from debian_lab import SERVER_HOSTS, DebianLab, check
 from debian_runbooks import RUNBOOKS
-from pages import WALKTHROUGH
+from pages import CHANGES, WALKTHROUGH
+
+LIVES = {"plain": "reboot cold-start remove upgrade restore rebuild disorder",
+         "tls": "blind rotate renew replace patch expire", "1.1": "settings rotate add-tls"}
 
 
 def check_refusals(app: Host, server: str) -> None:
     for command, reason in [
-            ("sudo deployment/app/install", "already configured"),
-            (f"ssh {server} sudo {server}/install", "already configured"),
+            ("holdfast generate $(cat deployment/hosts) --output foreign; sudo foreign/app/install",
+             "another deployment"),
+            (f"holdfast generate $(cat deployment/hosts) --cluster --output second; scp -r second/{server} {server}:x\n"
+             f"ssh {server} sudo x/install", "another deployment"),
             (f"sudo deployment/{server}/install", "Install its package first"),
             (f"sudo apt install -y redis-server redis-sentinel; sudo deployment/{server}/install", "for the host"),
             ("holdfast generate 10.0.0.4 10.0.0.5 10.0.0.6 --output other; redis-cli SET k v\n"
@@ -27,12 +33,26 @@ def check_refusals(app: Host, server: str) -> None:
         check(f"install refuses: {reason}", reason in output, output)
 
 
-def follow(lab: DebianLab) -> None:
+def install(lab: DebianLab, start: str, topology: str) -> None:
     shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), lab.app.path("/srv/deploy"))
     generate = WALKTHROUGH.generate_cluster if lab.is_cluster else WALKTHROUGH.generate_sentinel
-    lab.app.run(WALKTHROUGH.prepare + generate + WALKTHROUGH.install)
+    command, packages = generate.splitlines()
+    if start == "tls":
+        command += " --tls"
+        # The package's own sentinel then answers on the hosts that are installed later.
+        for host in SERVER_HOSTS:
+            lab.hosts[host].run(f"sudo apt-get -y install {lab.packages}")
+    elif start == "1.1":
+        shutil.copy(HERE.parent / f"Compatibility/Fixtures/generated/1.1.0-{topology}.tar.gz",
+                    lab.app.path("/srv/deploy/old.tar.gz"))
+        command = "mkdir deployment; tar -xf old.tar.gz -C deployment"
+    lab.app.run(f"{WALKTHROUGH.prepare}{command}\n{packages}\n{WALKTHROUGH.install}")
+    if start == "1.1":
+        lab.app.run(f"{WALKTHROUGH.settle}{CHANGES.deploy}holdfast generate --update; deploy")
     lab.check_doctor("the installation")
 
+
+def reboot(lab: DebianLab) -> None:
     # The page uses one shell, which still has this variable.
     hosts = re.findall(r"(?m)^hosts=.*\n", WALKTHROUGH.prepare)[0]
     output = lab.run_with_reboots(hosts + WALKTHROUGH.reboot, SERVER_HOSTS[:1])
@@ -46,18 +66,19 @@ def follow(lab: DebianLab) -> None:
 
 def main(topology: str) -> None:
     children.exit_on_signals()
-    names = os.environ.get("RUNBOOKS", " ".join(RUNBOOKS)).split()
-    if topology not in ("sentinel", "cluster") or not set(names) <= set(RUNBOOKS):
-        sys.exit(f"usage: [RUNBOOKS='{' '.join(RUNBOOKS)}'] walkthrough [sentinel] [cluster]")
-    print(f"The walkthrough: {topology}", flush=True)
+    steps = {"reboot": reboot, **RUNBOOKS, **STEPS}
+    start = os.environ.get("START", "plain")
+    names = os.environ.get("RUNBOOKS", LIVES.get(start, "")).split()
+    if topology not in ("sentinel", "cluster") or start not in LIVES or not set(names) <= set(steps):
+        sys.exit(f"usage: [START={'|'.join(LIVES)}] [RUNBOOKS='{' '.join(steps)}'] walkthrough [sentinel] [cluster]")
+    print(f"The walkthrough: {topology}, {start}", flush=True)
     lab = DebianLab(is_cluster=topology == "cluster")
     try:
         lab.start()
-        follow(lab)
+        install(lab, start, topology)
         for name in names:
-            RUNBOOKS[name](lab)
-        # The runbooks replace the first server and one other.
-        check_refusals(lab.app, next(host for host in SERVER_HOSTS[1:] if host in lab.hosts))
+            steps[name](lab)
+        check_refusals(lab.app, lab.nodes[0].host)
     except (RuntimeError, OSError, resp.ErrorReply, subprocess.SubprocessError):
         print(f"FAIL  {traceback.format_exc()}", flush=True)
         for host in lab.hosts.values():
