@@ -39,7 +39,7 @@ APPS, WORKERS = 8, 4
 VARIABLES = {"$__rate_interval": "60s", "$__interval": f"{SCRAPE_SECONDS}s", "$__range": "5m", "$instance": ".*"}
 # What the dashboard's figures of the present are after the failover: the dead node is missed, nothing else.
 NOW = {"Hosts without a master": 0, "Hosts down": 0, "Masters in use": 1, "Reachable sentinels": 1,
-       "Promotable replicas": 1, "Waiting clients": 0}
+       "Promotable replicas": 1, "Waiting clients": 0, "Redundancy": 0}
 # Panels with a line that must have risen.
 RISEN = ["Service interruptions", "Events", "Delayed requests", "Delay, p99", "Request rate",
          "Lost connections"]
