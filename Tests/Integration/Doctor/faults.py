@@ -11,6 +11,7 @@ import subprocess
 import time
 import typing
 
+import before_failover
 import resp
 import topology
 from deployment import HOSTS, NAME
@@ -69,12 +70,8 @@ def cloned_sentinels(deployment):
 
 
 def init_with_clones(deployment, _):
-    logins = [f"--{role}-{option}" for role in ("redis", "sentinel")
-              for option in ("username=holdfast", f"password-file={deployment.password}")]
-    done = subprocess.run([topology.holdfastd_program().removesuffix("d"), "init", *HOSTS, *logins,
-                           "--output", f"{deployment.folder}/init.yaml"],
-                          capture_output=True, text=True, timeout=60, check=False)
-    return "" if done.returncode == 1 and "same ID" in done.stderr else f"init missed the shared ID: {done.stderr}"
+    status, output = before_failover.init(deployment)
+    return "" if status == 1 and "same ID" in output else f"init missed the shared ID: {output}"
 
 
 def redis_for_sentinel(deployment):
@@ -247,6 +244,10 @@ FAULTS = (
     Fault("a good deployment", (), "No problems found.\nexpected pause: about", guarded),
     Fault("users without the features' permissions", ("fast-failover-denied", "repoint-denied", "host-loss-denied"),
           "ACL SETUSER holdfast +sentinel|failover", without_feature_permissions),
+    Fault("hidden faults of an unguarded replica", (), "+config|rewrite", harm=before_failover.hidden_faults),
+    Fault("servers that have just started", (), "3 of 3 sentinels", before_failover.start_unacquainted),
+    Fault("a node whose guard is waiting", ("not-serving", "node-unreachable"), "its guard is waiting",
+          after=before_failover.hold_in_guard),
     Fault("the examples without repointing", (), "[repoint-off]"),
     Fault("denied commands, which top must count", (), "3 of 3 sentinels", harm=own_errors_in_top),
     Fault("the examples on loopback, without passwords", (), "3 of 3 sentinels", on_loopback_without_passwords),

@@ -5,6 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import guard_units
 from lab import NODE_PORTS, SENTINEL_PORTS, Lab
 
 import resp
@@ -12,6 +13,7 @@ import topology
 from topology import HOST, MASTER_NAME, wait_until
 
 PORT, PASSWORD = NODE_PORTS[0], "a-password"
+NAME, HOSTS = "first.invalid", Path("/etc/hosts")
 SETUP, OVERRIDE = re.findall(r"(?s)```sh\n(.*?)```", Path(__file__).with_name("guard.md").read_text())
 
 
@@ -26,14 +28,17 @@ def journal():
 
 class GuardedLab(Lab):
     def _run(self, port, name, lines, *options):
+        lines = [line.replace(f"{HOST} {PORT}", f"{NAME} {PORT}") for line in lines]
+        if options:
+            lines += ["sentinel resolve-hostnames yes", "sentinel announce-hostnames yes"]
         if port != PORT:
             super()._run(port, name, lines, *options)
             return
         with open("/etc/redis/redis.conf", "a", encoding="ascii") as file:
-            file.write("\n".join([*lines, "replica-priority 1", ""]))
+            file.write("\n".join([*lines, "replica-priority 1", f"replica-announce-ip {NAME}", ""]))
         Path("/etc/redis/password").write_text(PASSWORD)
         shell("install -d -o redis /var/lib/redis /var/log/redis; chown -R redis /etc/redis\n"
-              "systemctl start redis-server")
+              "chown root:redis /etc/redis/password; chmod 640 /etc/redis/password; systemctl start redis-server")
 
     def set_timeout(self, milliseconds):
         for port in SENTINEL_PORTS:
@@ -62,13 +67,22 @@ def check_examples():
 
 def check(lab):
     seeds = " ".join(f"{HOST}:{port}" for port in SENTINEL_PORTS)
-    shell(re.sub(r"(10\.0\.0\.\d:26379 )+", f"{seeds} --redis-password-file /etc/redis/password ", SETUP))
+    guard_units.check_refusals()
+    setup = re.sub(r"(10\.0\.0\.\d:26379 )+", f"{seeds} --redis-password-file /etc/redis/password ", SETUP)
+    if "holdfastd" in guard_units.expect(setup.replace("sudo ", ""), "The guard works"):
+        raise RuntimeError("init gave advice for the daemon")
+    guard_units.check_broken_hosts(lab)
+    guard_units.check_full_node(PORT, [("AUTH", PASSWORD)], "/etc/redis/redis.conf", "/etc/redis/holdfast.yaml")
 
     lab.write("before the restart")
-    shell("systemctl restart redis-server")
+    names = HOSTS.read_text()
+    HOSTS.write_text(names.replace(NAME, ""))
+    shell("systemctl stop redis-server")
+    HOSTS.write_text(names)
+    shell("systemctl start redis-server")
     wait_until("a handover in the journal", lambda: "Handed over" in journal())
     lab.wait_for_rejoin("before the restart")
-    print("ok a restart hands over the master role")
+    print("ok a restart hands over the master role, without DNS")
 
     with topology.short_sentinel_timers(SENTINEL_PORTS):
         wait_until("sentinels that list two linked replicas", lambda: all(
@@ -105,10 +119,13 @@ def main():
     lab = GuardedLab(PASSWORD)
     try:
         check_examples()
+        HOSTS.write_text(f"{HOST} localhost box {NAME}\n")
         lab.start()
         # Only the guard and this test may cause a failover.
         lab.set_timeout(600_000)
         check(lab)
+        shell("systemctl stop redis-server")
+        guard_units.check_other_units()
     except (RuntimeError, OSError, subprocess.SubprocessError) as error:
         sys.exit(f"FAIL  {error}\n{journal()}")
 
