@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Glibc
 
 /// The guard's drop-in for the unit of a node that already runs.
@@ -12,18 +13,39 @@ package struct GuardDropIn {
   /// - Parameters:
   ///   - start: The arguments of `guard start`. None may need quoting.
   ///   - sentinels: The units of this host's sentinels.
-  package init(unit: String, program: String, start: [String], stop: [String], sentinels: [String])
-  {
+  ///   - laterUnits: Those that start after the node. Waiting for one would be a cycle.
+  package init(
+    unit: String, program: String, start: [String], stop: [String], sentinels: [String],
+    laterUnits: [String]
+  ) {
     let files = "/etc/redis/redis.conf --config /etc/redis/holdfast.yaml"
     let template: String = Templates.guardDropIn
-    let others: [String] = sentinels.filter { !template.contains(" \($0)") }
+    let order = template.split(separator: "\n").first { $0.hasPrefix("After=") } ?? "After="
+    let usual: [String] = order.trimmingPrefix("After=").split(separator: " ").map { String($0) }
+    let earlier = (usual + sentinels).withoutDuplicates.filter { !laterUnits.contains($0) }
     self.unit = unit
     text =
       template.replacing("/usr/bin/holdfast", with: program)
       .replacing("redis-server.service.d", with: "\(unit).d")
-      .replacing("After=", with: "After=" + others.map { "\($0) " }.joined())
+      .replacing(order, with: "After=" + earlier.joined(separator: " "))
       .replacing("start \(files)", with: "start " + start.joined(separator: " "))
       .replacing("stop \(files)", with: "stop " + stop.joined(separator: " ")) + "\n"
+  }
+
+  /// The name of a setting that an operator has added to an earlier drop-in, and this one lacks.
+  package func lostSetting(of previous: String) -> Substring? {
+    let kept = text.split(separator: "\n")
+    let lost = previous.split(separator: "\n").map { $0.drop(while: \.isWhitespace) }.first {
+      line in
+      guard line.first?.isLetter == true, !kept.contains(line) else { return false }
+      if line.hasPrefix("After=") {
+        return line.trimmingPrefix("After=").split(separator: " ").contains {
+          !text.contains($0) && !$0.contains("sentinel")
+        }
+      }
+      return !(line.hasPrefix("Exec") && line.contains("/holdfast"))
+    }
+    return lost?.prefix { $0 != "=" }
   }
 
   package static func path(for unit: String) -> String {

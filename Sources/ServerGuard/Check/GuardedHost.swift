@@ -38,7 +38,6 @@ package struct GuardedHost {
 
   /// Changes only the units that pass the check, and returns whether all do.
   package func install(_ names: [String], settingsFile: String?) throws -> Bool {
-    let program = try Self.ownPath()
     _ = try output(["daemon-reload"])
     let sentinels = try units(["*.service"]).filter { $0.kind == .sentinel }.map(\.name)
     return try forEachNode(names) { unit in
@@ -50,10 +49,15 @@ package struct GuardedHost {
             + "remove the guard's lines first.")
       }
       let options = Self.option(try Self.settingsFile(of: unit, given: settingsFile))
+      let program = try Self.program(for: unit)
       let dropIn = GuardDropIn(
         unit: unit.name, program: program,
         start: [file] + options + (unit.startHook?.options ?? []),
-        stop: [file] + options + (unit.stopHook?.options ?? []), sentinels: sentinels)
+        stop: [file] + options + (unit.stopHook?.options ?? []), sentinels: sentinels,
+        laterUnits: unit.laterUnits)
+      if let setting = dropIn.lostSetting(of: previous ?? "") {
+        throw GuardError("\(path) has a custom \(setting)= line. Move it to another drop-in first.")
+      }
       let source = try output(["cat", "--", unit.name]) + "\n" + dropIn.text
       try runTrial(of: unit, source: source, program, options)
       if dropIn.text != previous { try write(dropIn, for: unit) }
@@ -99,9 +103,8 @@ package struct GuardedHost {
     {
       throw GuardError("\(word) contains a space or a special character. Use another path.")
     }
-    if let problem = unit.readinessProblem(try NodeFile(path: file)) { throw GuardError(problem) }
-    let trial = TrialUnit(
-      copying: unit.name, source: source, command: command + ["--"] + unit.serverOptions)
+    let trial = try TrialUnit(
+      copying: unit.name, source: source, command: command + unit.checkOptions)
     defer { for path in [trial.path, trial.outputPath] { unlink(path) } }
     for (path, text) in [(trial.path, trial.text), (trial.outputPath, "")] {
       guard createFile(path, Array(text.utf8), mode: 0o600) else {
@@ -153,11 +156,17 @@ package struct GuardedHost {
     return result.output
   }
 
-  private static func ownPath() throws -> String {
+  /// Redis cannot start without this binary, so it must not be a temporary copy.
+  private static func program(for unit: ServerUnit) throws -> String {
+    if let installed = unit.startHook?.program, access(installed, X_OK) == 0 { return installed }
     guard let path = realpath("/proc/self/exe", nil) else {
       throw GuardError("Cannot find the holdfast binary, because /proc is not mounted.")
     }
     defer { free(path) }
-    return String(cString: path)
+    let program = String(cString: path)
+    guard program.hasPrefix("/usr/") || program.hasPrefix("/opt/") else {
+      throw GuardError("\(program) is not in /usr or /opt. Install Holdfast, and run that binary.")
+    }
+    return program
   }
 }

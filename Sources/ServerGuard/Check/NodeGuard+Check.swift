@@ -7,21 +7,9 @@ import Settings
 
 // Tries what a start or a stop would need, as the current user, and changes nothing.
 extension NodeGuard {
-  /// The directives that the guard reads from the file, or writes to it.
-  private static let fileOnlyDirectives: Set<String> = [
-    "appenddirname", "appendfilename", "appendonly", "bind", "cluster-config-file",
-    "cluster-enabled", "dbfilename", "dir", "include", "port", "replica-announce-ip",
-    "replica-announce-port", "replica-priority", "replicaof", "save", "slaveof", "tls-port",
-  ]
-
   /// Returns each problem with its fix.
-  ///
-  /// - Parameter serverOptions: The options on Redis' command line.
-  package func check(isOffline: Bool, serverOptions: [String]) async -> [String] {
-    var problems: [String] = serverOptions.filter {
-      $0.hasPrefix("--") && Self.fileOnlyDirectives.contains($0.dropFirst(2).lowercased())
-    }.map { "The guard cannot see \($0) on Redis' command line. Move it to \(node.path)." }
-    problems += fileProblems
+  package func check(_ command: ServerCommand, isOffline: Bool) async -> [String] {
+    var problems: [String] = command.problems(with: node) + fileProblems
     do {
       let topology = try topology(of: node)
       if node.isCluster { _ = try node.savedTable(usesTLS: false) }
@@ -93,15 +81,16 @@ extension NodeGuard {
 }
 
 extension Servers {
-  /// A server that is down is no problem of the guard's, unless all are.
+  /// A server that is down is no problem of the guard's, while most nodes answer.
   func problems(at addresses: [NodeAddress], as role: ServerProbe.HandoverRole) async -> [String] {
     let answers: Answers<[String]> = await each(addresses) {
       if role != .sentinel { _ = try await open($0).report() }
       return try await probe.missingRules(at: $0, as: role)
     }
+    let areTooFew = role != .sentinel && answers.values.count <= answers.failures.count
     return addresses.distinct.compactMap { address in
       guard let rules = answers[address] else {
-        let matters = answers.values.isEmpty || answers.failures[address]?.isRejection == true
+        let matters = areTooFew || answers.failures[address]?.isRejection == true
         return matters ? "\(answers.silence(of: address))." : nil
       }
       return rules.isEmpty

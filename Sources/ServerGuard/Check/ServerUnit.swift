@@ -6,7 +6,7 @@ struct ServerUnit {
 
   static let properties: [String] = [
     "Id", "LoadState", "ActiveState", "UnitFileState", "NeedDaemonReload", "Type", "ExecStart",
-    "ExecStartPre", "ExecStop", "TimeoutStartUSec",
+    "ExecStartPre", "ExecStop", "TimeoutStartUSec", "Before", "After",
   ]
 
   private let lines: [Substring]
@@ -38,8 +38,19 @@ struct ServerUnit {
     return path
   }
 
-  /// The names of Redis' options, and the variables that may contain more. Values can be secret.
-  var serverOptions: [String] { server.filter { $0.hasPrefix("--") || $0.hasPrefix("$") } }
+  /// The options of `guard check` that describe the ``ServerCommand``. Values can be secret, so
+  /// only names are passed.
+  var checkOptions: [String] {
+    let variables: [String] = server.filter { $0.hasPrefix("$") }.map { word in
+      word.filter { $0.isLetter || $0.isNumber || $0 == "_" }
+    }
+    return ServerCommand.directives(in: server).map { "--server-directive=\($0)" }
+      + variables.filter { !$0.isEmpty }.map { "--server-variable=\($0)" }
+      + (self["Type"] == "notify" ? ["--must-notify"] : [])
+  }
+
+  /// The units that start after this one.
+  var laterUnits: [String] { self["Before"].split(separator: " ").map { String($0) } }
 
   /// The command line of `guard start` or `guard stop`.
   struct Hook {
@@ -88,18 +99,12 @@ struct ServerUnit {
     if words.contains(where: { $0.hasSuffix("kill") || $0.contains("shutdown") }) {
       return "The unit's own ExecStop= stops Redis before the handover."
     }
+    if let other = self["After"].split(separator: " ").first(where: { laterUnits.contains("\($0)") }
+    ) {
+      return "The unit is ordered both before and after \(other), so a boot would skip one of them."
+    }
     return self["TimeoutStartUSec"] == "infinity"
       ? nil : "TimeoutStartSec= would interrupt the guard's wait."
-  }
-
-  /// Without a start timeout, a node that never reports its readiness would start forever.
-  func readinessProblem(_ node: NodeFile) -> String? {
-    guard self["Type"] == "notify",
-      !["auto", "systemd"].contains(node["supervised"]?.lowercased()),
-      !serverOptions.contains(where: { $0 == "--supervised" || $0.hasPrefix("$") })
-    else { return nil }
-    return "The unit has Type=notify, and would never become ready. Add 'supervised auto' to "
-      + "\(node.path)."
   }
 
   private var server: [String] { commands("ExecStart").first ?? [] }

@@ -26,7 +26,13 @@ struct TrialUnit {
   var path: String { "/run/systemd/system/\(name)" }
 
   /// - Parameter source: The other unit's files, as `systemctl cat` prints them.
-  init(copying unit: String, source: String, command: [String]) {
+  init(copying unit: String, source: String, command: [String]) throws {
+    for name in ["DynamicUser", "PermissionsStartOnly"] {
+      let value = Self.settings(in: source).last { $0.key == name }?.value ?? ""
+      if ["1", "yes", "true", "on"].contains(value.filter { !$0.isWhitespace }.lowercased()) {
+        throw GuardError("With \(name)=, the guard cannot be tested as Redis' user. Remove it.")
+      }
+    }
     let stem = unit.dropLast(".service".count)
     let prefix = stem.prefix { $0 != "@" }
     let own = "holdfast-guard-check-\(UInt32.random(in: 0...UInt32.max))"

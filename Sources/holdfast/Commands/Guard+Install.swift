@@ -58,13 +58,15 @@ extension Guard {
       completion: .file())
     var config: String?
     @Flag(help: "Do not contact any server.") var offline = false
-    @Argument(parsing: .postTerminator, help: .private) var serverOptions: [String] = []
+    @Option(help: .private) var serverDirective: [String] = []
+    @Option(help: .private) var serverVariable: [String] = []
+    @Flag(help: .private) var mustNotify = false
     @OptionGroup(visibility: .private) var common: Common
 
     private var nodeFile: String? { units.first { $0.contains("/") || $0.hasSuffix(".conf") } }
 
     func validate() throws {
-      guard nodeFile == nil ? config == nil && serverOptions.isEmpty : units.count == 1 else {
+      guard nodeFile == nil ? config == nil : units.count == 1 else {
         throw ValidationError("Name either units, or one redis.conf with its --config.")
       }
     }
@@ -73,12 +75,16 @@ extension Guard {
       guard let nodeFile else {
         return try Guard.onHost { try $0.check(units, isOffline: offline) }
       }
+      let command = ServerCommand(
+        directives: serverDirective,
+        expansions: serverVariable.compactMap { processEnvironment[$0] },
+        mustNotify: mustNotify)
       let problems: [String]
       do {
         let node = try NodeGuard(nodeFile: nodeFile, settingsFile: config, processEnvironment) {
           _ in
         }
-        problems = await node.check(isOffline: offline, serverOptions: serverOptions)
+        problems = await node.check(command, isOffline: offline)
       } catch {
         problems = ["\(error)"]
       }

@@ -12,12 +12,14 @@ DROP_IN = UNITS / "redis-server.service.d/redis-guard.conf"
 CONF = Path("/etc/redis/redis.conf")
 CLUSTER_PORTS = (7000, 7001, 7002, 7003)
 # Like Redis' own Debian packages, it passes no --supervised, and like their older versions, it has a stop command.
-# As in the RPMs, options come from a file.
-OTHER_UNIT = """[Service]
+# As in the RPMs, options come from a file. Its sentinel starts later, as with many custom units.
+OTHER_UNIT = """[Unit]
+Before=valkey-sentinel.service
+[Service]
 Type=notify
 User=nobody
 EnvironmentFile=-/etc/valkey/%i.env
-ExecStart=/usr/bin/valkey-server /etc/valkey/valkey-%i.conf {options}
+ExecStart=/usr/bin/valkey-server /etc/valkey/valkey-%i.conf $OPTIONS
 ExecStop=/bin/kill -s TERM $MAINPID
 RuntimeDirectory=valkey-%i
 ReadOnlyDirectories=/
@@ -75,6 +77,10 @@ def check_broken_hosts(lab):
         finds("daemon-reload")
         expect("systemctl daemon-reload")
         finds("ReadWritePaths=")
+        expect("holdfast guard install", "custom ReadOnlyPaths=", 1)
+    with appended(DROP_IN, "PermissionsStartOnly=true"):
+        expect("systemctl daemon-reload")
+        finds("as Redis' user")
     expect(f"sed -i '/^ExecPaths/d; /^ExecStartPre/s/$/ --wait forever/' {DROP_IN}; systemctl daemon-reload")
     finds("cannot run in the unit's sandbox")
     expect(f"holdfast guard install; grep 'yaml --wait forever' {DROP_IN}; holdfast guard check")
@@ -97,7 +103,7 @@ def ask(port, *command):
 
 def start_cluster():
     """Three masters, and a replica of the first, whose name does not resolve."""
-    (UNITS / "valkey-server@.service").write_text(OTHER_UNIT.format(options=""))
+    (UNITS / "valkey-server@.service").write_text(OTHER_UNIT)
     expect("mkdir -p /etc/valkey; ln -sf redis-server /usr/bin/valkey-server")
     roles = ["master - 0 0 1 connected 0-99", "master - 0 0 2 connected 100-199", "master - 0 0 3 connected 200-16383",
              f"slave {CLUSTER_PORTS[0]:040} 0 0 1 connected"]
@@ -122,7 +128,6 @@ def check_other_units():
     unit, conf = "valkey-server@7000", Path("/etc/valkey/valkey-7000.conf")
     with appended(conf, "supervised no"):
         expect(f"holdfast guard install {unit}", "supervised auto", 1)
-    (UNITS / "valkey-server@.service").write_text(OTHER_UNIT.format(options="$OPTIONS"))
     Path("/etc/valkey/7000.env").write_text("OPTIONS=--appendonly yes\n")
     expect(f"holdfast guard install {unit}", "cannot see --appendonly", 1)
     expect(f"rm /etc/valkey/7000.env; test ! -e {UNITS}/{unit}.service.d")
