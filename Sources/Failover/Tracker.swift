@@ -100,6 +100,10 @@ public struct TrackerStatus: Sendable, Equatable {
     public var isStranger: Bool
     /// See ``VoteOnlySentinel``.
     package var isVoteOnly = false
+    /// The names under which the other sentinels know its host.
+    var announcedHosts: Set<String> = []
+
+    package var hosts: Set<String> { announcedHosts.union([address.host]) }
 
     /// What a sentinel thinks of a master.
     public enum Opinion: String, Sendable, Equatable {

@@ -6,15 +6,22 @@ import Testing
 struct SkippedReplicaTests {
   private let master = TrackerDriver.a
   private let healthy = TrackerDriver.b
-  /// It shares its host with the sentinel that fast failovers ask first.
-  private let slow = NodeAddress(host: TrackerDriver.sentinels[0].host, port: 6379)
+  /// It shares its host with the sentinel that fast failovers ask first, whose seed is a name.
+  private let slow = TrackerDriver.c
 
   private func poll(_ driver: inout TrackerDriver, recorded: UInt64, flags: InstanceFlags = []) {
     var records = [
       ReplicaRecord(address: healthy, offset: recorded), ReplicaRecord(address: slow, offset: 900),
     ]
     for index in records.indices { records[index].infoAgeMilliseconds = 5000 }
-    for number in 1...3 { driver.poll(number, names: master, flags: flags, replicas: records) }
+    let peers = [slow, healthy, master].enumerated().map {
+      PeerSentinel(address: NodeAddress(host: $1.host, port: 26379), id: "id-\($0 + 1)")
+    }
+    for number in 1...3 {
+      driver.poll(
+        number, names: master, flags: flags, peers: peers.filter { $0.id != "id-\(number)" },
+        replicas: records)
+    }
   }
 
   private func host(isRestricted: Bool, _ speeds: NodeSpeeds) -> TrackerDriver {

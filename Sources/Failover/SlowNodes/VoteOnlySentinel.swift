@@ -30,8 +30,8 @@ package struct VoteOnlySentinel: Sendable {
     guard let first = restricted.first else {
       // Under heavy packet loss, writes leave a replica out as unreachable before it is marked.
       let hosts = Set(speeds.avoided.union(speeds.suspected.intersection(speeds.lossy)).map(\.host))
-      let sick = own.filter { hosts.contains($0.address.host) }
-      guard let target = sick.first, sick.count == 1,
+      let sick = own.filter { !hosts.isDisjoint(with: $0.hosts) }
+      guard let target = sick.first, sick.allSatisfy({ $0.id == target.id }),
         own.count(where: { $0.isReachable && $0.id != target.id }) >= 2
       else { return .stay }
       return .set(target.address, isVoteOnly: true)
@@ -42,7 +42,7 @@ package struct VoteOnlySentinel: Sendable {
         ?? .stay
     }
     let hosts = Set(speeds.possiblyAvoided.union(speeds.lossy).map(\.host))
-    guard first.isReachable, !restricted.contains(where: { hosts.contains($0.address.host) }) else {
+    guard first.isReachable, restricted.allSatisfy({ hosts.isDisjoint(with: $0.hosts) }) else {
       return .stay
     }
     healthySince = since
@@ -56,9 +56,13 @@ extension TrackerInput {
   /// This host cannot see packet loss between the servers, so every slow node's host counts.
   var avoidedReplicas: Set<NodeAddress> {
     let isSafe = speeds.avoided.union(speeds.lossy).allSatisfy { node in
-      let local = sentinels.own.filter { $0.address.host == node.host }
-      // If the host has no sentinel of its own by name, one may still run there under another.
-      return local.count == 1 ? local[0].isVoteOnly : !speeds.lossy.contains(node)
+      let local = sentinels.records(on: node.host)
+      // No sentinel is sicker than the others if all or none of them share the node's host. But
+      // one may run there under another name.
+      guard !local.isEmpty, local.count < sentinels.own.count else {
+        return !speeds.lossy.contains(node)
+      }
+      return local.allSatisfy(\.isVoteOnly)
     }
     return isSafe ? speeds.avoided : []
   }
@@ -67,6 +71,6 @@ extension TrackerInput {
   /// that even to a host that has not noticed the replica's delays.
   func mayBeAvoided(_ replica: NodeAddress) -> Bool {
     speeds.possiblyAvoided.contains(replica)
-      || sentinels.own.contains { $0.isVoteOnly && $0.address.host == replica.host }
+      || sentinels.records(on: replica.host).contains(where: \.isVoteOnly)
   }
 }

@@ -13,14 +13,16 @@ extension TopologyMonitor {
       return
     }
     var (decider, retryAt) = (VoteOnlySentinel(), Int64.min)
+    var attempted = VoteOnlySentinel.Decision.stay
     for await _ in iterations {
       let now = Self.nowMilliseconds
       let decision = decider.decide(status.sentinels, nodeSpeeds, now: now)
       if decision == .observe { requestNodeSpeeds() }
-      guard case .set(let sentinel, let isVoteOnly) = decision, now >= retryAt,
+      guard case .set(let sentinel, let isVoteOnly) = decision,
+        now >= retryAt || decision != attempted,
         !isVoteOnly || configuration.areWritesReplicated()
       else { continue }
-      retryAt = now + Self.restrictionRetryMilliseconds
+      (attempted, retryAt) = (decision, now + Self.restrictionRetryMilliseconds)
       for _ in 0..<Self.restrictionAttemptsMax where !Task.isCancelled {
         do throws(ConnectionError) {
           try await set(sentinel, isVoteOnly: isVoteOnly, masterName: name)

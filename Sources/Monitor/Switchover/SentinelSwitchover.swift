@@ -51,7 +51,11 @@ extension TopologyMonitor {
       nodeLinks: nodeLinks, sentinelLinks: sentinelLinks)
     var handover = try await SentinelHandover(site, purpose: purpose)
     handover.facts.areWritesReplicated = configuration.areWritesReplicated()
-    if configuration.avoidsSlowNodes { handover.facts.exemptNodes = nodeSpeeds.possiblyAvoided }
+    if configuration.avoidsSlowNodes {
+      let restricted: [String] = status.sentinels.filter(\.isVoteOnly).flatMap(\.hosts)
+      handover.facts.exemptNodes = nodeSpeeds.possiblyAvoided.union(
+        status.replicas.map(\.address).filter { restricted.contains($0.host) })
+    }
     let mayOmitReplica = configuration.avoidsSlowNodes && configuration.areWritesReplicated()
     handover.pausesFirst =
       purpose == .automatic

@@ -54,6 +54,15 @@ struct SentinelSet {
     return reachableIDs.union(listedPeers.map(\.id))
   }
 
+  /// The names under which the others know a sentinel's host. A seed may use another.
+  func announcedHosts(of record: SentinelRecord) -> Set<String> {
+    Set(listedPeers.filter { $0.id == record.id }.map(\.address.host))
+  }
+
+  func records(on host: String) -> [SentinelRecord] {
+    own.filter { $0.address.host == host || announcedHosts(of: $0).contains(host) }
+  }
+
   /// The sentinels that this host or a reachable sentinel considers alive.
   var aliveIDs: Set<String> {
     reachableIDs.union(listedPeers.lazy.filter { !$0.flags.isDown }.map(\.id))

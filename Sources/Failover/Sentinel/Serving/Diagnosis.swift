@@ -144,6 +144,7 @@ extension TrackerStatus {
       isMaintained: input.nodes.isAnyInMaintenance)
     for (index, record) in set.records.enumerated() {
       sentinels[index].isVoteOnly = record.isVoteOnly
+      sentinels[index].announcedHosts = set.announcedHosts(of: record)
     }
     areReplicasKnown = lists.ofMaster != nil
     sentinelsNeeded = set.neededCount(votes)
