@@ -185,22 +185,22 @@ _holdfast() {
     unset 'unparsed_words[0]'
     unparsed_words=("${unparsed_words[@]}")
     case "${subcommand}" in
-    generate|init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
+    generate|install|init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
         # Offer subcommand argument completions
         "_holdfast_${subcommand}"
         ;;
     *)
         # Offer subcommand completions
-        COMPREPLY+=($(compgen -W 'generate init config reload cluster doctor version status top events failovers clients ping report switchover drill maintenance guard sessions locks help' -- "${cur}"))
+        COMPREPLY+=($(compgen -W 'generate install init config reload cluster doctor version status top events failovers clients ping report switchover drill maintenance guard sessions locks help' -- "${cur}"))
         ;;
     esac
 }
 
 _holdfast_generate() {
     repeating_flags=()
-    non_repeating_flags=(--cluster --version -h --help)
-    repeating_options=()
-    non_repeating_options=(--maxmemory --output)
+    non_repeating_flags=(--cluster --tls --update --rotate-passwords --renew-certificates --version -h --help)
+    repeating_options=(--replace)
+    non_repeating_options=(--maxmemory --output --certificates)
     __holdfast_offer_flags_options -1
 
     # Offer option value completions
@@ -209,6 +209,29 @@ _holdfast_generate() {
         return
         ;;
     '--output')
+        __holdfast_add_completions -d
+        return
+        ;;
+    '--certificates')
+        __holdfast_add_completions -d
+        return
+        ;;
+    '--replace')
+        return
+        ;;
+    esac
+}
+
+_holdfast_install() {
+    repeating_flags=()
+    non_repeating_flags=(--force --version -h --help)
+    repeating_options=()
+    non_repeating_options=()
+    __holdfast_offer_flags_options 1
+
+    # Offer positional completions
+    case "${positional_number}" in
+    1)
         __holdfast_add_completions -d
         return
         ;;
@@ -689,13 +712,45 @@ _holdfast_guard() {
     unset 'unparsed_words[0]'
     unparsed_words=("${unparsed_words[@]}")
     case "${subcommand}" in
-    start|stop)
+    install|check|start|stop)
         # Offer subcommand argument completions
         "_holdfast_guard_${subcommand}"
         ;;
     *)
         # Offer subcommand completions
-        COMPREPLY+=($(compgen -W 'start stop' -- "${cur}"))
+        COMPREPLY+=($(compgen -W 'install check start stop' -- "${cur}"))
+        ;;
+    esac
+}
+
+_holdfast_guard_install() {
+    repeating_flags=()
+    non_repeating_flags=(--version -h --help)
+    repeating_options=()
+    non_repeating_options=(--config)
+    __holdfast_offer_flags_options -1
+
+    # Offer option value completions
+    case "${prev}" in
+    '--config')
+        __holdfast_add_completions -f
+        return
+        ;;
+    esac
+}
+
+_holdfast_guard_check() {
+    repeating_flags=()
+    non_repeating_flags=(--offline --version -h --help)
+    repeating_options=()
+    non_repeating_options=(--config)
+    __holdfast_offer_flags_options -1
+
+    # Offer option value completions
+    case "${prev}" in
+    '--config')
+        __holdfast_add_completions -f
+        return
         ;;
     esac
 }

@@ -53,7 +53,8 @@ _holdfast() {
     case "${state}" in
     command)
         local -ar subcommands=(
-            'generate:Write the files for a new deployment on three Debian hosts.'
+            'generate:Write or update the files for a deployment on three Debian hosts.'
+            'install:Apply a host'\''s generated files to this host.'
             'init:Write a configuration file for your Redis deployment.'
             'config:Check a configuration file or show active settings.'
             'reload:Reload the configuration and show what changed.'
@@ -79,7 +80,7 @@ _holdfast() {
         ;;
     arg)
         case "${words[1]}" in
-        generate|init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
+        generate|install|init|config|reload|cluster|doctor|version|status|top|events|failovers|clients|ping|report|switchover|drill|maintenance|guard|sessions|locks|help)
             "_holdfast_${words[1]}" && ret=0
             ;;
         esac
@@ -94,8 +95,27 @@ _holdfast_generate() {
     local -ar arg_specs=(
         '*:address:'
         '--cluster[Use a cluster of three shards instead of Sentinel, with three nodes on each host.]'
-        '--maxmemory[The memory limit of each Redis node.]:size:'
-        '--output[The directory to create.]:path:_files -/'
+        '--maxmemory[The memory limit of each Redis node. (default\: 2gb)]:size:'
+        '--output[The directory to create or update.]:path:_files -/'
+        '--tls[Encrypt all connections, with certificates from a private CA.]'
+        '--certificates[Use TLS with your own ca.pem, IP.pem and IP.key from this directory.]:path:_files -/'
+        '--update[Update an existing directory, and keep its secrets.]'
+        '*--replace[Replace a lost host. The addresses may be equal.]:old=new:'
+        '--rotate-passwords[Replace every password.]'
+        '--renew-certificates[Issue new certificates from the private CA.]'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_install() {
+    local -i ret=1
+    local -ar arg_specs=(
+        ':directory:_files -/'
+        '--force[Go on although other servers are unhealthy, or app hosts have old passwords.]'
         '--version[Show the version.]'
         '(-h --help)'{-h,--help}'[Show help information.]'
     )
@@ -467,6 +487,8 @@ _holdfast_guard() {
     case "${state}" in
     command)
         local -ar subcommands=(
+            'install:Add the guard to the systemd units of this host'\''s nodes.'
+            'check:Test the guard without restarting a node.'
             'start:Wait until a node can start without overwriting newer data.'
             'stop:Hand over a node'\''s master role before it stops.'
         )
@@ -474,12 +496,39 @@ _holdfast_guard() {
         ;;
     arg)
         case "${words[1]}" in
-        start|stop)
+        install|check|start|stop)
             "_holdfast_guard_${words[1]}" && ret=0
             ;;
         esac
         ;;
     esac
+
+    return "${ret}"
+}
+
+_holdfast_guard_install() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '*:unit:'
+        '--config[A file from '\''holdfast init'\''. (default\: holdfast.yaml beside the node'\''s file)]:path:_files'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
+
+    return "${ret}"
+}
+
+_holdfast_guard_check() {
+    local -i ret=1
+    local -ar arg_specs=(
+        '*:unit:'
+        '--config[With redis.conf, a file from '\''holdfast init'\''. (default\: the daemon'\''s)]:path:_files'
+        '--offline[Do not contact any server.]'
+        '--version[Show the version.]'
+        '(-h --help)'{-h,--help}'[Show help information.]'
+    )
+    _arguments -w -s -S : "${arg_specs[@]}" && ret=0
 
     return "${ret}"
 }
