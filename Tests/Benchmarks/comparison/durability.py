@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The section `durability`: the throughput of replicated writes, next to asynchronous ones on the same servers."""
+"""The sections `durability` and `delay`: replicated writes, next to asynchronous ones on the same servers."""
+import json
+import subprocess
+
 from . import server_files
+from .host_loss import in_namespace
 from .lab import Lab
 from .section import Options, Results, Section, paragraph, spread, table
 from .throughput import Target, Workload, interleave, ratio, values
@@ -20,6 +24,12 @@ def measure(options: Options) -> Results:
     return {"rounds": rounds, "seconds": options.seconds, "runs": runs}
 
 
+def measure_with_delay(options: Options) -> Results:
+    rounds = options.rounds or ROUNDS
+    output = subprocess.check_output(in_namespace("delay_trial", str(rounds), str(options.seconds)))
+    return {"rounds": rounds, "seconds": options.seconds, "runs": json.loads(output)}
+
+
 def _table(results: Results, title: str, key: str, scale: float) -> str:
     rows = []
     for load in dict.fromkeys(run["load"] for run in results["runs"]):
@@ -37,3 +47,4 @@ def markdown(results: Results) -> str:
 
 
 DURABILITY = Section(measure, markdown)
+DELAY = Section(measure_with_delay, markdown)

@@ -6,7 +6,7 @@ from pathlib import Path
 from . import page
 from .cluster_cpu import CLUSTER
 from .crashes import CRASHES
-from .durability import DURABILITY
+from .durability import DELAY, DURABILITY
 from .events import GUARDED_EVENTS, ROUTINE_EVENTS
 from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
@@ -17,7 +17,7 @@ from .throughput import CPU
 SECTIONS = {"events": ROUTINE_EVENTS, "guarded-events": GUARDED_EVENTS,
             "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS,
             "failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
-            "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER, "footprint": FOOTPRINT}
+            "delay": DELAY, "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER, "footprint": FOOTPRINT}
 
 
 def save(directory: Path, name: str, results: Results) -> None:

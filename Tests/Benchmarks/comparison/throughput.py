@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import cpu
 import resp
-from process_lab import Proxy
+from process_lab import ProcessLab, Proxy
 
 from . import peers, server_files
 from .lab import Lab, ask, info
@@ -36,7 +36,7 @@ class Workload(NamedTuple):
 
 class Target(NamedTuple):
     name: str
-    lab: Lab
+    lab: ProcessLab
     proxy: Proxy
 
 
@@ -58,15 +58,16 @@ def benchmark(target: Target, workload: Workload, requests: int) -> dict[str, fl
                "-c", str(workload.clients), "-P", str(workload.pipeline), workload.command, "key:__rand_int__"]
     command += {"SET": ["x" * VALUE_BYTES], "SETEX": ["86400", "x" * VALUE_BYTES]}.get(workload.command, [])
     Path(lab.folder, "benchmark.log").unlink(missing_ok=True)
-    for port in lab.master_ports:
+    ports = lab.master_ports if isinstance(lab, Lab) else []
+    for port in ports:
         ask(port, "CONFIG", "RESETSTAT")
     before = cpu.process_seconds(proxy.process)
     status = lab.run("benchmark", command[0], command).wait(600)
     seconds = cpu.process_seconds(proxy.process) - before
     if status != 0:
         raise RuntimeError(f"redis-benchmark failed on {name}:\n{lab.log_of('benchmark')}")
-    executed = sum(int(info(port, "stats")["total_commands_processed"]) for port in lab.master_ports)
-    if name != "Floor" and executed < requests:
+    executed = sum(int(info(port, "stats")["total_commands_processed"]) for port in ports)
+    if ports and name != "Floor" and executed < requests:
         raise RuntimeError(f"{name} forwarded only {executed} of {requests} requests to Redis")
     *_, report = csv.DictReader(lab.log_of("benchmark", 2).splitlines())
     return {"cpu_microseconds": seconds * 1e6 / requests, "requests_per_second": float(report["rps"])}
