@@ -78,10 +78,10 @@ package final class TopologyMonitor: Sendable {
       var clock = TickClock(loop: eventLoop, inbox: inbox)
       clock.arm(milliseconds: 0)
       var loop = initial
-      let placements = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
-      let restrictions = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
-      tasks.addTask { await self.placeMasters(at: placements.stream) }
-      tasks.addTask { await self.restrictSickSentinel(at: restrictions.stream) }
+      let placements = AsyncStream<TrackerStatus>.makeStream(bufferingPolicy: .bufferingNewest(1))
+      let restrictions = AsyncStream<TrackerStatus>.makeStream(bufferingPolicy: .bufferingNewest(1))
+      tasks.addTask { await self.placeMasters(following: placements.stream) }
+      tasks.addTask { await self.restrictSickSentinel(following: restrictions.stream) }
       var notifiedAt = Int64.min / 2
       for await _ in inbox.signals {
         if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stalled(&tasks) }
@@ -99,8 +99,11 @@ package final class TopologyMonitor: Sendable {
           notifiedAt = now
           sampler.watch(loop.views, &tasks)
           turnContinuation.yield()
-          placements.continuation.yield()
-          restrictions.continuation.yield()
+          if configuration.avoidsSlowNodes || configuration.spreadsMasters {
+            let current = status
+            placements.continuation.yield(current)
+            restrictions.continuation.yield(current)
+          }
         }
       }
       turnContinuation.finish()

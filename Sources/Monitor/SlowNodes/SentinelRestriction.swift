@@ -7,14 +7,13 @@ extension TopologyMonitor {
   private static let restrictionAttemptsMax = 10
   private static let restrictionRetryMilliseconds: Int64 = 5000
 
-  /// Decides once for each of the loop's `iterations`.
-  func restrictSickSentinel(at iterations: AsyncStream<Void>) async {
+  func restrictSickSentinel(following updates: AsyncStream<TrackerStatus>) async {
     guard configuration.avoidsSlowNodes, case .sentinels(_, let name) = configuration.mode else {
       return
     }
     var (decider, retryAt) = (VoteOnlySentinel(), Int64.min)
     var attempted = VoteOnlySentinel.Decision.stay
-    for await _ in iterations {
+    for await status in updates {
       let now = Self.nowMilliseconds
       let decision = decider.decide(status.sentinels, nodeSpeeds, now: now)
       if decision == .observe { requestNodeSpeeds() }

@@ -9,15 +9,13 @@ extension TopologyMonitor {
   private static let retryMillisecondsMax: Int64 = 30_000
   private static let turnRetryMilliseconds: Int64 = 4000
 
-  /// Decides once for each of the loop's `iterations`.
-  func placeMasters(at iterations: AsyncStream<Void>) async {
-    guard configuration.avoidsSlowNodes || configuration.spreadsMasters else { return }
+  func placeMasters(following updates: AsyncStream<TrackerStatus>) async {
     var placement = MasterPlacement(
       avoidsSlowMasters: configuration.avoidsSlowNodes, spreadsMasters: configuration.spreadsMasters
     )
     var (failureCount, retryAt) = (0, Int64.min)
     var logged: String?
-    for await _ in iterations {
+    for await status in updates {
       let decision = placement.decide(PlacementFacts(status, nodeSpeeds), now: Self.nowMilliseconds)
       if decision == .stay { (failureCount, logged) = (0, nil) } else { requestNodeSpeeds() }
       guard case .move(let move) = decision, Self.nowMilliseconds >= retryAt else { continue }

@@ -21,7 +21,6 @@ struct ReplicaLists {
   private let current: [List]
   /// The last lists of the other sentinels that reported our master.
   private let unreachable: [List]
-  private let majority: Int
 
   init(_ input: TrackerInput) {
     let all = input.sentinels.own.compactMap { sentinel -> List? in
@@ -45,7 +44,6 @@ struct ReplicaLists {
     unreachable =
       reachable.isEmpty
       ? [] : all.filter { !$0.sentinel.isReachable && $0.master == input.generation?.address }
-    majority = input.sentinels.witnessCount(input.votes)
   }
 
   /// The longest list, and then the newest: a sentinel that was just started or reset knows no
@@ -115,7 +113,7 @@ struct ReplicaLists {
   }
 
   /// Nil until a sentinel has listed the replicas.
-  var roster: ReplicaRoster? {
+  func roster(majority: Int) -> ReplicaRoster? {
     guard let generation, !current.isEmpty else { return nil }
     func isMajority(_ lists: [List]) -> Bool {
       Set(lists.map(\.sentinel.id)).count >= majority

@@ -63,7 +63,7 @@ struct ViewPublisher {
       heardMilliseconds: acknowledgedAt)
     if next.generation != view.generation { settledOffset = SettledOffset() }
     settledOffset.observe(input.generation?.lastIdentity.offset, at: input.now)
-    next.roster = replicas.roster
+    next.roster = replicas.roster(majority: input.sentinels.witnessCount(input.votes))
     next.roster?.markLost(input.lostReplicas)
     next.roster?.slow = input.avoidedReplicas
     next.roster?.detached = input.detachedReplicas
