@@ -133,4 +133,18 @@ struct SlowNodeDetectorTests {
         lost.detector.speeds.stalled.union(lost.detector.speeds.suspected) == [], "seed \(seed)")
     }
   }
+
+  @Test(arguments: [false, true]) func aFailoverCausesNoFrequentSamples(isPromoted: Bool) {
+    let (master, replica) = (Shard.addresses[0], Shard.addresses[1])
+    var detector = SlowNodeDetector()
+    detector.watch([[master, replica]], at: 0)
+    detector.answered(master, NodeSample(isMaster: !isPromoted, offset: 1), at: 0)
+    detector.answered(replica, NodeSample(isMaster: false, offset: 1), at: 0)
+    var late = NodeSample(isMaster: true, offset: 1)
+    (late.durationMilliseconds, late.workMilliseconds) = (300, 0)
+    detector.answered(master, late, at: 500)
+    #expect(detector.needsFrequentSamples(of: master) == !isPromoted)
+    detector.answered(master, late, at: 11_000)
+    #expect(detector.needsFrequentSamples(of: master))
+  }
 }

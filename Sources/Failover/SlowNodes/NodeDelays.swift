@@ -35,6 +35,8 @@ struct NodeDelays {
   private(set) var currentLag: Int64 = 0
   /// The oldest position of a peer that this replica has not reached.
   private var target: Position?
+  private var wasReplica = false
+  private var promotedAt = Int64.min / 2
   private var durations: [Int64] = []
   private var delays: [(at: Int64, delay: Sum)] = []
 
@@ -44,6 +46,8 @@ struct NodeDelays {
     last.flatMap { last in last.sample.offset.map { ($0, last.answeredAt) } }
   }
 
+  func wasJustPromoted(at now: Int64) -> Bool { now - promotedAt < Self.window }
+
   mutating func asked(at now: Int64) { askedAt = askedAt ?? now }
 
   mutating func interrupted() {
@@ -51,6 +55,8 @@ struct NodeDelays {
   }
 
   mutating func answered(_ sample: NodeSample, peers: [NodeDelays], at now: Int64) {
+    if sample.isMaster, wasReplica { promotedAt = now }
+    wasReplica = !sample.isMaster
     // After a timeout, `askedAt` is older than the query that was answered.
     let asked = askedAt ?? now
     var delay = lateness(of: sample)

@@ -109,6 +109,11 @@ package struct SlowNodeDetector: Sendable {
     if let at = markedAt[address] {
       return investigated.include(address, if: now - at > Self.markMilliseconds / 2)
     }
+    // Every host reconnects after a failover, which delays the nodes. More samples would add to it.
+    let shard = [address] + (peers[address] ?? [])
+    guard !shard.contains(where: { nodes[$0]?.wasJustPromoted(at: now) == true }) else {
+      return investigated.include(address, if: false)
+    }
     let wasJustLate = node.lateAt.map { now - $0 < Self.followUpMilliseconds } ?? false
     let isNoticeable = delay >= Self.noticeableMilliseconds && standsOut(delay)
     investigated.include(
