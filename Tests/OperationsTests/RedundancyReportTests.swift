@@ -50,4 +50,10 @@ struct RedundancyReportTests {
     #expect(Snapshot().redundancyReport.state == "unknown")
     #expect(!Snapshot().metrics.contains("holdfast_redundant"))
   }
+
+  @Test func aDaemonThatHasJustStartedIsAtRisk() {
+    var starting = Snapshot()
+    starting.settings.sentinel.addresses = [NodeAddress(host: "s", port: 26379)]
+    #expect(starting.redundancyReport.state == "at-risk")
+  }
 }
