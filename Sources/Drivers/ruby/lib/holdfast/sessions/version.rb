@@ -3,6 +3,6 @@
 
 module Holdfast
   module Sessions
-    VERSION = '1.1.0'
+    VERSION = '1.2.0'
   end
 end
