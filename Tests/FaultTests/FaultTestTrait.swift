@@ -19,6 +19,8 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
   var stallCount: @Sendable () -> Int = { MachineStall.count }
   var log: @Sendable (String) -> Void = { FileHandle.standardError.write(Data("\($0)\n".utf8)) }
 
+  func prepare(for test: Test) async throws { try await ConditionTrait.realTime.prepare(for: test) }
+
   func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? { testCase == nil ? nil : self }
 
   func provideScope(

@@ -4,7 +4,7 @@ import Synchronization
 import TestSupport
 import Testing
 
-@Suite("The fault tests' scheduling and rerun rules")
+@Suite("The fault tests' scheduling and rerun rules", .realTime)
 struct HarnessTests {
   /// A machine whose stalls the test controls.
   private final class Machine: Sendable {

@@ -6,7 +6,8 @@ import Testing
 
 @Suite("Access rules and output with unusual clients and text", .faultTest)
 struct UntrustedInputTests {
-  @Test("A group's rule applies to a member of 300 groups", .enabled(if: geteuid() == 0))
+  @Test(
+    "A group's rule applies to a member of 300 groups", .enabled(if: geteuid() == 0, "needs root"))
   func manyGroups() async throws {
     try await withFixed(arguments: setting("access.rules=gid=60300 allow=read")) { _, daemon in
       let groups = (60001...60300).map { "\($0)" }.joined(separator: ",")

@@ -5,12 +5,13 @@ import NIOPosix
 import Proxy
 import RedisLab
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Gateway
 
 /// The end of a connection: who reads gets all, who does not is not waited for.
-@Suite struct ConnectionCloseTests {
+@Suite(.realTime) struct ConnectionCloseTests {
   enum Kind: CaseIterable { case socket, tcp }
 
   private static let large = 10 << 20
@@ -163,7 +164,7 @@ import Testing
 }
 
 /// Clients that connect to the TLS entrance and do not agree.
-@Suite struct HandshakeTests {
+@Suite(.realTime) struct HandshakeTests {
   private static let ping = Array("PING\r\nQUIT\r\n".utf8)
   private static let pong = "+PONG\r\n+OK\r\n".utf8.count
 
@@ -200,7 +201,7 @@ import Testing
 }
 
 /// Which socket is which entrance, whoever has opened it.
-@Suite struct HandedOverTests {
+@Suite(.realTime) struct HandedOverTests {
   private let folder = "/tmp/holdfast-handed-\(getpid())-\(UInt32.random(in: 0...UInt32.max))"
 
   private func listen(_ host: String, _ port: Int = 0) throws -> CInt {
@@ -317,7 +318,7 @@ import Testing
 }
 
 /// What workers share.
-@Suite struct HostStatisticsTests {
+@Suite(.realTime) struct HostStatisticsTests {
   @Test func refusedDatabaseIsLoggedOnceAcrossWorkers() {
     let databases = RefusedDatabases()
     var notes: [GatewayNote] = []

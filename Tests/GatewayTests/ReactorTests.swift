@@ -2,6 +2,7 @@
 import Glibc
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Gateway
@@ -115,7 +116,7 @@ private struct Pair: Sendable {
   }
 }
 
-@Suite struct ReactorTests {
+@Suite(.realTime) struct ReactorTests {
   @Test func tasksRunInOrderOnItsThread() async throws {
     let pair = try await Pair.make()
     let order = Mutex<[Int]>([])

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Gateway
 import Glibc
+import TestSupport
 import Testing
 
 /// The daemon's own socket: whose file is replaced, and who may connect.
@@ -35,7 +36,7 @@ import Testing
   }
 
   /// To connect would wait until the other one accepts, which may be never.
-  @Test(.timeLimit(.minutes(1))) func doesNotWaitForABusyDaemon() throws {
+  @Test(.realTime, .timeLimit(.minutes(1))) func doesNotWaitForABusyDaemon() throws {
     let descriptor = try UnixListener.open(path: path, mode: 0o600, group: nil, backlog: 1)
     var waiting: [CInt] = []
     defer {

@@ -38,7 +38,7 @@ import Testing
     }
   }
 
-  @Test func connectsOverTLS() async throws {
+  @Test(.realTime) func connectsOverTLS() async throws {
     let folder = try TestDirectory()
     let (certificate, key) = ("\(folder.path)/certificate.pem", "\(folder.path)/key.pem")
     let openssl = try ChildProcess.start(

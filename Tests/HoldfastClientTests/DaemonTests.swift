@@ -54,7 +54,7 @@ private func connections(_ daemon: Daemon) async throws -> Int {
   return line.flatMap { Int($0.split(separator: ":")[1]) } ?? -1
 }
 
-@Suite("HoldfastClient and a real daemon")
+@Suite("HoldfastClient and a real daemon", .realTime)
 struct DaemonTests {
   @Test("A session is created, read, updated, regenerated and revoked")
   func life() async throws {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import HoldfastClient
+import TestSupport
 import Testing
 
 /// Source written against release 1d1f191. Marking a test deprecated silences the warnings in it.
@@ -13,7 +14,7 @@ struct DeprecatedClientAPITests {
   }
 
   @available(*, deprecated)
-  @Test func sessionsAreCreatedAndRegeneratedWithLabeledOptions() async throws {
+  @Test(.realTime) func sessionsAreCreatedAndRegeneratedWithLabeledOptions() async throws {
     try await withClient { client, _ in
       let policy: HoldfastClient.LimitPolicy = .reject
       let id = try await client.create(
@@ -49,7 +50,7 @@ struct DeprecatedClientAPITests {
   }
 
   @available(*, deprecated)
-  @Test func locksTakeMilliseconds() async throws {
+  @Test(.realTime) func locksTakeMilliseconds() async throws {
     try await withClient { client, _ in
       let id = try await client.create([1], idleSeconds: 600)
       func remainingMilliseconds() async throws -> Int64? {
@@ -77,7 +78,7 @@ struct DeprecatedClientAPITests {
   }
 
   @available(*, deprecated)
-  @Test func aLockBodyNeedNotEscape() async throws {
+  @Test(.realTime) func aLockBodyNeedNotEscape() async throws {
     struct Failure: Error {}
     try await withClient { client, _ in
       let id: SessionID = try await client.create([0])
@@ -93,7 +94,7 @@ struct DeprecatedClientAPITests {
   }
 
   @available(*, deprecated)
-  @Test func aRequestScopeMergesLogsInAndLocks() async throws {
+  @Test(.realTime) func aRequestScopeMergesLogsInAndLocks() async throws {
     try await withClient { client, _ in
       let id: SessionID = try await client.create([1])
       let scope = RequestScope(client, id: id) { mine, theirs in mine + theirs }
@@ -112,7 +113,7 @@ struct DeprecatedClientAPITests {
   }
 
   /// Not marked deprecated, so the compiler warns if one of these calls selects a forwarder.
-  @Test func callsThatMatchBothFormsUseTheCurrentOne() async throws {
+  @Test(.realTime) func callsThatMatchBothFormsUseTheCurrentOne() async throws {
     try await withClient { client, _ in
       let created = try await client.create([1])
       let regenerated = try await client.regenerate(created.id)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import HoldfastClient
 import HoldfastClientCodable
+import TestSupport
 import Testing
 
 /// An app's own unit tests need no daemon.
@@ -114,7 +115,7 @@ import Testing
     }
   }
 
-  @Test func lockedWriteSucceedsOrThrows() async throws {
+  @Test(.realTime) func lockedWriteSucceedsOrThrows() async throws {
     let sessions = InMemorySessions()
     let id = try await sessions.create([1]).id
     await #expect(throws: HoldfastError.noSession(.unknown)) {
@@ -197,7 +198,7 @@ import Testing
     #expect(try await sessions.countLogin(of: "ann", isGood: true) == (2, 0))
   }
 
-  @Test func discardsChangesOfFailedLockBody() async throws {
+  @Test(.realTime) func discardsChangesOfFailedLockBody() async throws {
     let sessions = InMemorySessions()
     let id = try await sessions.create([1]).id
     let scope = RequestScope(sessions, id: id)
@@ -246,7 +247,7 @@ import Testing
       try await RequestScope(sessions, id: id).value(Cart.self) == Cart(items: ["tea", "milk"]))
   }
 
-  @Test func locksExcludeAndEndWithTheirBody() async throws {
+  @Test(.realTime) func locksExcludeAndEndWithTheirBody() async throws {
     let sessions = InMemorySessions()
     let id = try await sessions.create([0]).id
     try await withThrowingTaskGroup(of: Void.self) { group in

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import HoldfastClient
 
-@Suite(.timeLimit(.minutes(3))) struct NamespaceTests {
+@Suite(.realTime, .timeLimit(.minutes(3))) struct NamespaceTests {
   @Test func noCookieLogoutOrEventCrossesBetweenApps() async throws {
     try await withClient { unnamed, _ in
       var configuration = unnamed.configuration

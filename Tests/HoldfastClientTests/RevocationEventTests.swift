@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @testable import HoldfastClient
 
-@Suite(.timeLimit(.minutes(3))) struct RevocationEventTests {
+@Suite(.realTime, .timeLimit(.minutes(3))) struct RevocationEventTests {
   @Test(arguments: Backend.allCases)
   func waitingEndsOnlyForRevokedSessions(_ backend: Backend) async throws {
     try await backend.with { store in

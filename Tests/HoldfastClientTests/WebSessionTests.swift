@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import HoldfastClientCodable
+import TestSupport
 import Testing
 
 @testable import HoldfastClient
 
 /// Covers what the conformance suite cannot reach over HTTP.
-@Suite struct WebSessionTests {
+@Suite(.realTime) struct WebSessionTests {
   private struct Failure: Error {}
 
   @Test(arguments: Backend.allCases)

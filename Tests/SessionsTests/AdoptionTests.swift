@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// The option `IFNOTREVOKED` of `SESSION.CREATE`.
-@Suite struct AdoptionTests {
+@Suite(.needsRedis) struct AdoptionTests {
   private static let id = "the-digest-of-a-signed-cookie"
 
   @Test func anIDIsAdoptedOnceEvenAfterItsTombstoneHasExpired() async throws {

@@ -7,7 +7,7 @@ import Testing
 
 /// Where Redis' clock and the epoch of all users are known, a visitor's session costs Redis less,
 /// and is the same.
-@Suite struct AnonymousSessionTests {
+@Suite(.needsRedis) struct AnonymousSessionTests {
   private static func operation(_ arguments: String) throws -> SessionOperation {
     var random = SystemRandomNumberGenerator()
     let parsed = SessionOperation.parse(

@@ -7,7 +7,7 @@ import Testing
 
 /// On a cluster, a failover can restore an attached key without affecting its user's index. These
 /// tests run against a single Redis, and restore the key themselves.
-@Suite struct AttachedKeyIndexTests {
+@Suite(.needsRedis) struct AttachedKeyIndexTests {
   private static func store(_ key: String, _ runner: Runner) throws {
     _ = try runner.redis(bytes("SETEX"), bytes(key), bytes("600"), bytes("data"))
   }

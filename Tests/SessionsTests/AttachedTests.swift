@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// Frameworks' own session keys among a user's sessions.
-@Suite struct AttachedTests {
+@Suite(.needsRedis) struct AttachedTests {
   private func attach(_ runner: Runner, _ names: [String], _ more: String...) throws -> [[UInt8]] {
     try names.map { name in
       let key = bytes(runner.configuration.prefix + name)

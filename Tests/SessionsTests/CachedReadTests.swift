@@ -5,7 +5,7 @@ import Testing
 @testable import Sessions
 
 /// A user's session that was read here before is read by two commands, and no change is missed.
-@Suite struct CachedReadTests {
+@Suite(.needsRedis) struct CachedReadTests {
   /// The commands of the last operation.
   private static func commands(_ runner: Runner) -> Int {
     runner.calls.reduce(0) { $0 + 1 + $1.leadCount }

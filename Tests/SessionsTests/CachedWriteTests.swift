@@ -7,7 +7,7 @@ import Testing
 @testable import Sessions
 
 /// A write to a session that is known costs Redis little, and does the same as the long script.
-@Suite struct CachedWriteTests {
+@Suite(.needsRedis) struct CachedWriteTests {
   private static func set(
     _ runner: Runner, _ id: [UInt8], _ data: String, _ more: String...
   ) throws -> (reply: SessionReply, scripts: [String]) {

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// The steps that commands take on a cluster, run against a single Redis.
-@Suite struct ClusterModeTests {
+@Suite(.needsRedis) struct ClusterModeTests {
   private static func node(_ id: String, _ flags: String, _ slots: String) -> String {
     "\(id) 127.0.0.1:1@2 \(flags) - 0 0 1 connected \(slots)\n"
   }

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// What must hold whoever comes first.
-@Suite struct ConcurrencyTests {
+@Suite(.needsRedis) struct ConcurrencyTests {
   @Test(arguments: [false, true])
   func aHundredRegeneratesGiveOneSuccessor(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in

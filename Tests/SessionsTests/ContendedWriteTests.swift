@@ -7,7 +7,7 @@ import Testing
 
 /// A write whose cached version is stale needs only the short script, and has the same outcome as
 /// with the full one.
-@Suite struct ContendedWriteTests {
+@Suite(.needsRedis) struct ContendedWriteTests {
   /// Runs the body with a session at version 2 that `own` has cached at version 1.
   private func withStaleCache(
     user: String? = "u", _ body: @Sendable (_ own: Runner, _ other: Runner, String) throws -> Void

@@ -6,7 +6,7 @@ import Testing
 
 /// An app has written to keys of Holdfast's own. No key is left without TTL (`withSessions` looks),
 /// and nobody is let in.
-@Suite struct CorruptKeyTests {
+@Suite(.needsRedis) struct CorruptKeyTests {
   @Test(arguments: ["0", "-1", "1.5", "0.1", "inf", "nan", "text", ""])
   func sessionWithInvalidLifetimeIsTreatedAsMissing(idle: String) async throws {
     try await withSessions { _, runner in

@@ -7,7 +7,7 @@ import Testing
 @testable import Sessions
 
 /// What a dump of Redis does not show.
-@Suite struct EncryptionTests {
+@Suite(.needsRedis) struct EncryptionTests {
   private static func key(_ digit: Character) throws -> EncryptionKeys.Key {
     try #require(EncryptionKeys.Key(hexadecimal: String(repeating: digit, count: 64)))
   }

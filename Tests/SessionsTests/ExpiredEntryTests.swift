@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// An index entry outlives its session if the session expires by idle time.
-@Suite struct ExpiredEntryTests {
+@Suite(.needsRedis) struct ExpiredEntryTests {
   private static func addExpired(_ runner: Runner, to index: [UInt8], _ kind: String, score: String)
     throws
   {

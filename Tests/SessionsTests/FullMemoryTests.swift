@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// A Redis whose memory is full, and which evicts nothing.
-@Suite struct FullMemoryTests {
+@Suite(.needsRedis) struct FullMemoryTests {
   /// One of its own: others need theirs.
   private func withRedis(_ body: @Sendable (Runner) throws -> Void) async throws {
     try await Topology.with(

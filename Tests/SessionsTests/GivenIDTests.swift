@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// `SESSION.REGENERATE … ID`.
-@Suite struct GivenIDTests {
+@Suite(.needsRedis) struct GivenIDTests {
   private static let new = "an-id-from-the-framework"
 
   private struct Killed: Error {}

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// `SESSION.LOGOUTALL *`.
-@Suite struct GlobalLogoutTests {
+@Suite(.needsRedis) struct GlobalLogoutTests {
   @Test(arguments: [false, true])
   func revokesEverySessionOnEveryHost(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in

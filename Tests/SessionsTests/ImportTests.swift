@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// The options `DATA` and `IFNOTREVOKED` of `SESSION.IMPORT`.
-@Suite struct ImportTests {
+@Suite(.needsRedis) struct ImportTests {
   private static func frameworkKey(_ runner: Runner) throws -> String {
     let key = runner.configuration.prefix + "framework"
     _ = try runner.redis(bytes("SETEX"), bytes(key), bytes(100_000), bytes("raw"))

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// Interrupts each multi-step command at every step and compares the result with a model.
-@Suite struct InterruptionTests {
+@Suite(.needsRedis) struct InterruptionTests {
   private enum Fault: CaseIterable {
     case lostRequest, lostReply
     /// The daemon is killed. Another daemon then lists, kills or evicts the user's sessions.

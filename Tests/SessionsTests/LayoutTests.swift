@@ -7,7 +7,7 @@ import Testing
 
 /// Keys of earlier versions have no braces. They keep that spelling while such a daemon may run,
 /// and are moved afterwards; nobody is logged out.
-@Suite struct LayoutTests {
+@Suite(.needsRedis) struct LayoutTests {
   private static func set(_ layout: KeyLayout?, _ runner: Runner) throws {
     _ = try runner.redis(bytes("DEL"), runner.keys.layout)
     guard let layout else { return }

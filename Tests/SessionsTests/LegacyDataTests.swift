@@ -8,7 +8,7 @@ import Testing
 /// Data in key format 1: attached keys in the session index, locks under a session's previous id,
 /// and data that looks encrypted. `Tests/Integration/Compatibility/stored` loads recorded data
 /// of each release.
-@Suite struct LegacyDataTests {
+@Suite(.needsRedis) struct LegacyDataTests {
   /// How a Redis with data in key format 1 can look to this daemon.
   enum Situation: CaseIterable {
     /// Redis has native sessions, so keys keep their format.

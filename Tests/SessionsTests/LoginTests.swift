@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// What a login brings with it, and where a session's id and data may come from.
-@Suite struct LoginTests {
+@Suite(.needsRedis) struct LoginTests {
   @Test(arguments: [false, true])
   func aLoginSetsAllThatItNeedsInOneStep(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in

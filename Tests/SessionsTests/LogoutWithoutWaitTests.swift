@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// The rule: `NOWAIT` revokes what a plain logout does, and waits whenever it revokes anything.
-@Suite struct LogoutWithoutWaitTests {
+@Suite(.needsRedis) struct LogoutWithoutWaitTests {
   @Test func aUserWithoutSessionsCostsOneRoundTrip() async throws {
     try await withSessions { _, app in
       try app.run("LOGOUTALL", "bob", "NOWAIT")

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// What `SESSION.GET` tells a driver outside an ordinary request.
-@Suite struct LookupTests {
+@Suite(.needsRedis) struct LookupTests {
   @Test func anyIPSkipsTheBinding() async throws {
     try await withSessions { _, runner in
       let id = text(try runner.create("data", "BIND", "192.0.2.1", "ENFORCE"))

@@ -9,7 +9,7 @@ import Testing
 
 /// The rule: if a failover loses a revocation around an app's switch to a name, the retry ends
 /// exactly the sessions that the revocation had ended, whichever were adopted in between.
-@Suite struct LostRevocationAtSwitchTests {
+@Suite(.needsRedis) struct LostRevocationAtSwitchTests {
   private let switchSeconds = Int64(time(nil) + 3600)
 
   private func shop(_ rig: Rig, secondsEarly: Int64 = 0) throws -> Runner {

@@ -7,7 +7,7 @@ import Testing
 
 /// A user with very many sessions (a bot that logs in for each call) holds up nobody: no step looks
 /// at more than a page of them.
-@Suite struct ManySessionsTests {
+@Suite(.needsRedis) struct ManySessionsTests {
   private static let count = 450
 
   private func withMany(

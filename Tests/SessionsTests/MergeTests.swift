@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// `SESSION.SET … MERGE`.
-@Suite struct MergeTests {
+@Suite(.needsRedis) struct MergeTests {
   /// Returns a session at version 2, so that a write with `VERSION 1` conflicts.
   private static func session(_ data: String, _ runner: Runner) throws -> String {
     let id = text(try runner.create("{ }", "USER", "u"))

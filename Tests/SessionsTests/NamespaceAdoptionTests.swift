@@ -8,7 +8,7 @@ import Testing
 @testable import Sessions
 
 /// The rule: after the switch to a name, live sessions stay valid and revoked ones stay revoked.
-@Suite struct NamespaceAdoptionTests {
+@Suite(.needsRedis) struct NamespaceAdoptionTests {
   private struct Killed: Error {}
 
   /// An app at the moment of its switch. By default, that is after the test's unnamed sessions.

@@ -7,7 +7,7 @@ import Testing
 @testable import Sessions
 
 /// The manual's procedure for removing an app's name: a logout of all users comes first.
-@Suite struct NamespaceRemovalTests {
+@Suite(.needsRedis) struct NamespaceRemovalTests {
   enum Leftover: CaseIterable {
     case logoutWithoutLabels, nameWithoutTime, endedAdoption, lostAdoption, signedCookie, redisKey
   }

@@ -7,7 +7,7 @@ import Testing
 @testable import Sessions
 
 /// The rule: an app gets the same replies as if no other app used its Redis.
-@Suite struct NamespaceTests {
+@Suite(.needsRedis) struct NamespaceTests {
   private static let apps: [String?] = [nil, "shop", "shop.eu"]
   private static let users = ["1", "1", "__holdfast__:shop:1", "__holdfast__::1"]
   private static let commands = [

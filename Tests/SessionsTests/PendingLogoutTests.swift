@@ -5,7 +5,7 @@ import Testing
 
 @testable import Sessions
 
-@Suite struct PendingLogoutTests {
+@Suite(.needsRedis) struct PendingLogoutTests {
   /// A failover lost both logouts, and the second one's retry runs first.
   @Test(arguments: ["u", "*"]) func retriesAreAppliedInOrder(user: String) async throws {
     try await withSessions { _, runner in

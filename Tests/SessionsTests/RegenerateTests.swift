@@ -6,7 +6,7 @@ import Testing
 
 @testable import Sessions
 
-@Suite struct RegenerateTests {
+@Suite(.needsRedis) struct RegenerateTests {
   @Test(arguments: [false, true])
   func oldIDLeadsToTheSuccessorWithinTheGrace(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// Runs the session commands on a Redis that starts to reject writes before each step in turn.
-@Suite struct RejectedWriteTests {
+@Suite(.needsRedis) struct RejectedWriteTests {
   private static let reads = [
     "GET A", "GET A FULL", "GET A NOTOUCH", "GET OLD", "SET A a", "SET A a VERSION 1", "LIST U",
     "STATS USER U", "STATS ACTIVE", "STATS DURATION", "STATS LOGINS 2026-01-01 2026-01-02",

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// A call whose reply was lost is sent again, after others have written in between.
-@Suite struct ReplayTests {
+@Suite(.needsRedis) struct ReplayTests {
   /// The reply to the last call of a command, sent once more.
   private func again(_ call: RedisCall, _ runner: Runner) throws -> RESPValue {
     #expect(call.replay == .guarded)

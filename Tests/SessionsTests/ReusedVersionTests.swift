@@ -8,7 +8,7 @@ import Testing
 @testable import Sessions
 
 /// The rule: `VERSION` is met only by the data that was read with it, even after a failover.
-@Suite struct ReusedVersionTests {
+@Suite(.needsRedis) struct ReusedVersionTests {
   @Test(arguments: TestRun.seeds(1...24))
   func aDiscardedVersionOverwritesNothing(seed: UInt64) async throws {
     try await withSessions { rig, app in

@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// Redis 7.2.0 to 7.2.4 format the Lua number 100000000 as `1e+8`. `Runner` emulates that.
-@Suite struct RoundNumberTests {
+@Suite(.needsRedis) struct RoundNumberTests {
   @Test func roundLifetimesWork() async throws {
     try await withSessions({ $0.tombstoneSeconds = 100_000 }) { _, runner in
       let id = text(try runner.create("a", "USER", "u", "IDLE", "100000", "ABSOLUTE", "2592000"))

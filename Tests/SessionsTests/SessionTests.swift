@@ -7,7 +7,7 @@ import Testing
 @testable import Sessions
 
 /// One session: create, get, set, touch, bind, destroy.
-@Suite struct SessionTests {
+@Suite(.needsRedis) struct SessionTests {
   @Test(arguments: [false, true])
   func createAndGet(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in

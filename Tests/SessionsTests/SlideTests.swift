@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// `SESSION.GET … SLIDE`. With this idle timeout, `sessions.slidingPercent` waits for over an hour.
-@Suite struct SlideTests {
+@Suite(.needsRedis) struct SlideTests {
   private static func session(_ runner: Runner, unseenSeconds: Int) throws -> String {
     let id = try runner.create("a", "USER", "u", "IDLE", "80000", "IP", "10.0.0.1")
     let key = try runner.sessionKey(id)

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Sessions
 
-@Suite struct StatisticsTests {
+@Suite(.needsRedis) struct StatisticsTests {
   private func today(_ runner: Runner) throws -> String {
     let seconds = try #require(runner.redis(bytes("TIME")).elements?.first?.integerValue)
     return Day(number: Int(seconds) / 86_400).text

@@ -8,7 +8,7 @@ import Testing
 
 /// A command has several steps. Before each of them in turn another host's command comes in, the
 /// daemon ends, or the master is lost with its last writes.
-@Suite struct StepTests {
+@Suite(.needsRedis) struct StepTests {
   private struct Ended: Error {}
 
   /// Runs a story once for each step of its command, until the command has no such step. The story

@@ -173,7 +173,7 @@ import Testing
   func rejectsInvalidNetwork(text: String) { #expect(Network(bytes(text)) == nil) }
 
   /// The script decides as the table does, and as the code here on random networks.
-  @Test func luaAndSwiftMatchSameAddresses() async throws {
+  @Test(.needsRedis) func luaAndSwiftMatchSameAddresses() async throws {
     let script = Script(
       "bound",
       Fragment.bound + "return bound({network = ARGV[1], bits = ARGV[2]}, ARGV[3]) and 1 or 0")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Sessions
 
-@Suite struct UserTests {
+@Suite(.needsRedis) struct UserTests {
   @Test(arguments: [false, true])
   func limitEvictsTheOldestOrRejects(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { _, runner in

@@ -103,5 +103,5 @@ release_build=(
 swift_tests() {
   local isolated=(unshare -n sh -c 'ip link set lo up && exec "$@"' sh)
   "${isolated[@]}" true 2>/dev/null || isolated=()
-  "${isolated[@]}" "$project/.build/debug/holdfastPackageTests.xctest" --testing-library swift-testing "$@"
+  HOLDFAST_SCHEDULED=1 "${isolated[@]}" "$project/.build/debug/holdfastPackageTests.xctest" --testing-library swift-testing "$@"
 }

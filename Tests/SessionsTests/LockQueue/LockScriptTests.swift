@@ -6,7 +6,7 @@ import Testing
 @testable import Sessions
 
 /// The scripts of locks on a real Redis.
-@Suite struct LockScriptTests {
+@Suite(.needsRedis) struct LockScriptTests {
   /// One attempt: word, freed, token, number.
   private func change(
     _ runner: Runner, freeing: [UInt8] = [], secret: String = "", ttl: Int = 60_000, floor: Int = 1,

@@ -11,6 +11,8 @@ package enum TestRun {
   package static let isFull = isLong || variable("HOLDFAST_FULL") == "1"
   /// Whether the randomized tests on real processes run: in the full tier, and to replay a seed.
   package static let runsRandomFaults = isFull || seed != nil
+  /// `HOLDFAST_SCHEDULED=1`: the caller limits which tests run together, as `Tests/run` does.
+  package static let isScheduled = variable("HOLDFAST_SCHEDULED") == "1"
 
   /// Returns the seeds of a randomized test, each one once; or only `HOLDFAST_SEED` if that is set.
   ///

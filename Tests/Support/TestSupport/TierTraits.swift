@@ -7,6 +7,12 @@ extension Trait where Self == ConditionTrait {
 
   package static var longTier: Self { .runs(in: "long tier", if: TestRun.isLong) }
 
+  /// For a test with deadlines on the real clock. Plain `swift test` starts every test at once, and
+  /// a suspended test can then wait minutes for a thread.
+  package static var realTime: Self {
+    .enabled(if: TestRun.isScheduled, "has deadlines that other tests would break: use Tests/run")
+  }
+
   /// Leaves a test to another tier or suite unless `isEnabled`. CI fails on a skip with any other
   /// reason; see `Tests/Tools/steps.sh`.
   package static func runs(in place: String, if isEnabled: Bool) -> Self {
