@@ -1,4 +1,4 @@
-// swift-tools-version: 6.1
+// swift-tools-version: 6.2
 // SPDX-License-Identifier: Apache-2.0
 import PackageDescription
 
@@ -324,6 +324,8 @@ let package = Package(
       ],
       swiftSettings: strict),
     .testTarget(
+      name: "SmokeTests", dependencies: ["RESP", "RedisLab", "TestSupport"], swiftSettings: strict),
+    .testTarget(
       name: "FaultTests",
       dependencies: [
         "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "Scenarios", "Monitor",
@@ -333,3 +335,9 @@ let package = Package(
   ],
   swiftLanguageModes: [.v6]
 )
+
+// SwiftPM links all test targets into one executable, so the quick tier of Tests/run can avoid
+// compiling a target only by leaving it out of the package.
+if let omitted = Context.environment["BUILD_OMITTED_TARGETS"]?.split(separator: " ") {
+  package.targets.removeAll { omitted.contains($0.name[...]) }
+}
