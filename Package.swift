@@ -64,13 +64,14 @@ let package = Package(
   targets: [
     // Modules without I/O: the protocol, decisions and the data path's state machines.
     .target(name: "RESP", swiftSettings: strict),
+    .target(name: "HoldfastJSON", swiftSettings: strict),
     .target(name: "Failover", swiftSettings: strict),
     .target(name: "Doctor", dependencies: ["Failover"], swiftSettings: strict),
     .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
     .target(
       name: "Sessions",
       dependencies: [
-        "CZlib", "RESP", .product(name: "Crypto", package: "swift-crypto"),
+        "CZlib", "HoldfastJSON", "RESP", .product(name: "Crypto", package: "swift-crypto"),
         .product(name: "HeapModule", package: "swift-collections"),
       ],
       swiftSettings: strict),
@@ -189,7 +190,8 @@ let package = Package(
 
     // For apps in Swift.
     .target(
-      name: "HoldfastClient", dependencies: ["RESP", "RESPClient"] + nio, swiftSettings: strict),
+      name: "HoldfastClient", dependencies: ["HoldfastJSON", "RESP", "RESPClient"] + nio,
+      swiftSettings: strict),
     .target(
       name: "HoldfastClientCodable", dependencies: ["HoldfastClient"], swiftSettings: strict),
     .target(
@@ -268,7 +270,8 @@ let package = Package(
       name: "FailoverTests", dependencies: ["Failover", "ProxyTestKit", "TestSupport"],
       swiftSettings: strict),
     .testTarget(
-      name: "SessionsTests", dependencies: ["RESP", "RedisLab", "Sessions", "TestSupport"],
+      name: "SessionsTests",
+      dependencies: ["HoldfastJSON", "RESP", "RedisLab", "Sessions", "TestSupport"],
       swiftSettings: strict),
     .testTarget(
       name: "ProxyTests",

@@ -18,8 +18,9 @@ import Testing
     func nested(_ depth: Int) -> [UInt8] {
       Array((String(repeating: "[", count: depth) + String(repeating: "]", count: depth)).utf8)
     }
-    #expect(JSONScanner.value(nested(512)) != nil)
-    #expect(JSONScanner.value(nested(100_000)) == nil)
+    #expect(JSONText.value(nested(512)) != nil)
+    #expect(JSONText.value(nested(513)) == nil)
+    #expect(JSONText.value(nested(100_000)) == nil)
   }
 
   @Test func findsMembersByTheirDecodedNames() throws {
@@ -28,6 +29,10 @@ import Testing
     #expect(object.keys == ["a", "😀\n"])
     #expect(object["a"] == Array("-1.5E+3".utf8))
     #expect(object["😀\n"] == Array(#"{"x":[true,null,"}"]}"#.utf8))
+  }
+
+  @Test func replacesAnUnpairedSurrogate() {
+    #expect(JSONText.string(Array(#""\ud83da""#.utf8)) == "\u{FFFD}a")
   }
 
   @Test func everyKeyRoundTrips() {

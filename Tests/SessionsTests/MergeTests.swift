@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import HoldfastJSON
 import RESP
 import RedisLab
 import Testing

@@ -14,7 +14,7 @@ public enum RevocationEvent: Sendable, Equatable {
   /// Parses the daemon's message. One that this client does not understand counts as missed.
   init(json: [UInt8]) {
     let object = JSONObject(json)
-    func field(_ name: String) -> String? { object?[name].flatMap(JSONScanner.text) }
+    func field(_ name: String) -> String? { object?[name].flatMap(JSONText.string) }
     switch (field("type"), field("handle"), field("user")) {
     case ("session", let handle?, _):
       self = .session(handle: handle, reason: field("reason").flatMap(SessionEnd.init) ?? .unknown)

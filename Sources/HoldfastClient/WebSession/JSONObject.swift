@@ -16,7 +16,7 @@ struct JSONObject: Equatable {
 
   /// Returns nil unless `bytes` is a valid JSON object. Of duplicate names, the last one counts.
   init?(_ bytes: [UInt8]) {
-    guard let all = JSONScanner.members(bytes) else { return nil }
+    guard let all = JSONText.members(bytes) else { return nil }
     var names = Set<[UInt8]>()
     members = all.reversed().filter { names.insert($0.name).inserted }.reversed()
   }

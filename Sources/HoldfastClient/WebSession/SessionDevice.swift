@@ -22,7 +22,7 @@ public struct SessionDevice: Sendable, Equatable, Codable {
     handle = row.handle
     address = row.address
     userAgent = row.meta.flatMap { JSONObject(Array($0.utf8)) }?[Self.userAgentKey]
-      .flatMap(JSONScanner.text)
+      .flatMap(JSONText.string)
     createdMilliseconds = row.createdMilliseconds
     seenMilliseconds = row.seenMilliseconds
     isCurrent = row.handle == currentHandle

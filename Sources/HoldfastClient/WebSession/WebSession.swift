@@ -156,7 +156,7 @@ public actor WebSession {
   /// - Throws: ``WebSessionError`` for invalid JSON, a reserved key or a finished request, or
   ///   ``HoldfastError`` if the session cannot be read.
   public func setJSON(_ json: [UInt8], forKey key: String) async throws {
-    guard let value = JSONScanner.value(json) else { throw WebSessionError.invalidJSON }
+    guard let value = JSONText.value(json) else { throw WebSessionError.invalidJSON }
     try await change(key, to: value)
   }
 

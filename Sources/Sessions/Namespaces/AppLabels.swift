@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import HoldfastJSON
 import RESP
 
 /// `SESSION.STATS APPS`: how many sessions of a sample have each label in the `app` member of their

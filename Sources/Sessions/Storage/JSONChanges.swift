@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+import HoldfastJSON
 
 /// The difference between two JSON objects, by top-level member. Values are compared as text. Of
 /// members with the same name the last one counts, as it does in JSON parsers.
 struct JSONChanges: Sendable {
-  private typealias Member = JSONMembers.Member
+  private typealias Member = JSONScanner.Member
   private typealias Name = ArraySlice<UInt8>
 
   /// The added and changed members, and their names in the order of the new object.
@@ -12,7 +13,7 @@ struct JSONChanges: Sendable {
   private let removed: Set<Name>
 
   /// Returns nil unless both are JSON objects.
-  init?(from base: [UInt8], to data: [UInt8]) throws(JSONMembers.TooMany) {
+  init?(from base: [UInt8], to data: [UInt8]) throws(JSONScanner.TooManyMembers) {
     guard let old = try JSONMembers.split(base), let new = try JSONMembers.split(data) else {
       return nil
     }
@@ -27,7 +28,7 @@ struct JSONChanges: Sendable {
 
   /// Returns `stored` with the changes applied, or nil if it is not a JSON object. Other members
   /// keep their text and order. If it already has the changes, it is returned byte for byte.
-  func applied(to stored: [UInt8]) throws(JSONMembers.TooMany) -> [UInt8]? {
+  func applied(to stored: [UInt8]) throws(JSONScanner.TooManyMembers) -> [UInt8]? {
     guard let members = try JSONMembers.split(stored) else { return nil }
     let current = Self.byName(members)
     var unwritten = updates.filter { current[$0.key]?.value != $0.value.value }
