@@ -57,7 +57,8 @@ struct GenerationTests {
   @Test func neverReusesOrReplacesCredentials() throws {
     let folder = try TestDirectory()
     try generate(in: folder)
-    let password = folder.read("out/admin.password")
+    let manifest = try Manifest(directory: "\(folder.path)/out")
+    let password = try #require(manifest.passwords[.admin]?.first) + "\n"
     #expect(throws: SetupError.self) { try generate(in: folder) }
     #expect(folder.read("out/admin.password") == password)
     #expect(try GeneratedFixture().folder.read("out/admin.password") != password)
