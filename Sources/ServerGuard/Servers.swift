@@ -105,27 +105,19 @@ struct Servers: Sendable {
   func each<Value>(
     _ addresses: [NodeAddress], _ query: @escaping @Sendable (NodeAddress) async throws -> Value
   ) async -> Answers<Value> {
-    await withTaskGroup(of: (NodeAddress, Value?, ProbeFailure?).self) { group in
-      var (answers, waiting) = (Answers<Value>(), addresses.distinct[...])
-      var runningCount = 0
-      while true {
-        while runningCount < Self.countMax, let address = waiting.popFirst() {
-          runningCount += 1
-          group.addTask {
-            do {
-              return (address, try await query(address), nil)
-            } catch {
-              return (
-                address, nil, (error as? ServerProbe.Failure)?.cause ?? .malformed("\(error)")
-              )
-            }
-          }
-        }
-        guard let (address, value, failure) = await group.next() else { return answers }
-        runningCount -= 1
-        (answers.values[address], answers.failures[address]) = (value, failure)
+    let distinct = addresses.distinct
+    let results: [(Value?, ProbeFailure?)] = await inOrder(distinct, limit: Self.countMax) {
+      do {
+        return (try await query($0), nil)
+      } catch {
+        return (nil, (error as? ServerProbe.Failure)?.cause ?? .malformed("\(error)"))
       }
     }
+    var answers = Answers<Value>()
+    for (address, result) in zip(distinct, results) {
+      (answers.values[address], answers.failures[address]) = result
+    }
+    return answers
   }
 
   /// Queries the seeds, and then the other servers that their answers mention.

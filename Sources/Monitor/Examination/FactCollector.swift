@@ -75,18 +75,3 @@ package struct FactCollector<Failure: Error> {
     return Array(replies.dropFirst())
   }
 }
-
-/// Runs `ask` for up to `limit` items at a time, and returns the results in the items' order.
-package func inOrder<Item: Sendable, Answer: Sendable>(
-  _ items: [Item], limit: Int = .max, _ ask: @escaping @Sendable (Item) async -> Answer
-) async -> [Answer] {
-  await withTaskGroup(of: (Int, Answer).self) { tasks in
-    var answers: [(Int, Answer)] = []
-    for (index, item) in items.enumerated() {
-      if index >= limit, let answer = await tasks.next() { answers.append(answer) }
-      tasks.addTask { (index, await ask(item)) }
-    }
-    for await answer in tasks { answers.append(answer) }
-    return answers.sorted { $0.0 < $1.0 }.map(\.1)
-  }
-}

@@ -72,18 +72,6 @@ extension TopologyMonitor {
   }
 }
 
-/// Asks the servers concurrently, and returns the answers of those that give one.
-func answers<Answer: Sendable>(
-  of servers: [NodeAddress], _ ask: @escaping @Sendable (NodeAddress) async throws -> Answer?
-) async -> [NodeAddress: Answer] {
-  await withTaskGroup(of: (NodeAddress, Answer?).self) { tasks in
-    for server in servers { tasks.addTask { (server, try? await ask(server)) } }
-    var all: [NodeAddress: Answer] = [:]
-    for await (server, answer) in tasks { all[server] = answer }
-    return all
-  }
-}
-
 /// Why a switchover did not start or finish.
 package struct FailoverRefusal: Error, Sendable, CustomStringConvertible {
   package let description: String

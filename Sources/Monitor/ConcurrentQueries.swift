@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+
+/// Runs `ask` for up to `limit` items at a time, and returns the results in the items' order.
+package func inOrder<Item: Sendable, Answer: Sendable>(
+  _ items: [Item], limit: Int = .max, _ ask: @escaping @Sendable (Item) async -> Answer
+) async -> [Answer] {
+  await withTaskGroup(of: (Int, Answer).self) { tasks in
+    var answers: [(Int, Answer)] = []
+    for (index, item) in items.enumerated() {
+      if index >= limit, let answer = await tasks.next() { answers.append(answer) }
+      tasks.addTask { (index, await ask(item)) }
+    }
+    for await answer in tasks { answers.append(answer) }
+    return answers.sorted { $0.0 < $1.0 }.map(\.1)
+  }
+}
+
+/// Asks the servers concurrently, and returns the answers of those that give one.
+func answers<Answer: Sendable>(
+  of servers: [NodeAddress], _ ask: @escaping @Sendable (NodeAddress) async throws -> Answer?
+) async -> [NodeAddress: Answer] {
+  let all: [Answer?] = await inOrder(servers) { try? await ask($0) }
+  return zip(servers, all).reduce(into: [:]) { $0[$1.0] = $1.1 }
+}
