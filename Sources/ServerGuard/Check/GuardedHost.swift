@@ -4,19 +4,17 @@ import Setup
 
 /// Installs and checks the guard in the units of this host's nodes. It restarts nothing.
 package struct GuardedHost {
-  package typealias Systemctl = ([String]) throws -> (status: Int32, output: String)
-
-  private let systemctl: Systemctl
+  private let programs: Programs
   private let log: (String) -> Void
 
-  package init(systemctl: @escaping Systemctl, log: @escaping (String) -> Void) throws {
+  package init(programs: Programs, log: @escaping (String) -> Void) throws {
     guard access("/run/systemd/system", F_OK) == 0 else {
       throw GuardError(
         "systemd is not running. In a container, run 'holdfast guard check redis.conf --config "
           + "holdfast.yaml' as Redis' user.")
     }
     guard geteuid() == 0 else { throw GuardError("Run this command as root.") }
-    self.systemctl = systemctl
+    self.programs = programs
     self.log = log
   }
 
@@ -111,7 +109,9 @@ package struct GuardedHost {
         throw GuardError("Cannot create \(path): \(String(cString: strerror(errno))).")
       }
     }
-    guard try systemctl(["start", "--quiet", trial.name]).status != 0 else { return }
+    guard try programs.run(["systemctl", "start", "--quiet", trial.name]).status != 0 else {
+      return
+    }
     let problems = try NodeFile.lines(of: trial.outputPath).joined(separator: "\n")
     throw GuardError(
       problems.isEmpty
@@ -151,7 +151,7 @@ package struct GuardedHost {
   }
 
   private func output(_ arguments: [String]) throws -> String {
-    let result = try systemctl(arguments)
+    let result = try programs.run(["systemctl"] + arguments)
     guard result.status == 0 else { throw GuardError("'systemctl \(arguments[0])' failed.") }
     return result.output
   }

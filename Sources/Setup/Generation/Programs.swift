@@ -2,7 +2,7 @@
 
 /// Runs other programs. Any user can see their arguments, so those must contain no secret.
 package struct Programs {
-  let run: ([String]) throws -> (status: Int32, output: String)
+  package let run: ([String]) throws -> (status: Int32, output: String)
 
   package init(_ run: @escaping ([String]) throws -> (status: Int32, output: String)) {
     self.run = run

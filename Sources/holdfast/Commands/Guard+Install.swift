@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import ServerGuard
+import Setup
 import Wording
 
 extension Guard {
@@ -9,7 +10,7 @@ extension Guard {
     do {
       haveAllPassed = try action(
         GuardedHost(
-          systemctl: { try Subprocess.run(["systemctl"] + $0) }, log: { put(clean($0) + "\n") }))
+          programs: Programs { try Subprocess.run($0) }, log: { put(clean($0) + "\n") }))
     } catch {
       throw Failure("\(error)")
     }
