@@ -32,12 +32,22 @@ extension Reader {
     checkAddressMap()
   }
 
+  /// Rejects a setting, or one of its values, that cannot work behind a fixed address. Returns
+  /// whether it is allowed.
+  @discardableResult
+  private mutating func requireTopology(
+    for key: String, value: String? = nil, otherwise fix: String
+  ) -> Bool {
+    guard settings.redis.address != nil else { return true }
+    let subject = value.map { "\($0) " } ?? ""
+    complain(about: key, "\(subject)requires Sentinel or a cluster; with redis.address, \(fix)")
+    return false
+  }
+
   private mutating func checkHostLoss() {
     let (key, limit) = ("failover.hostLossMilliseconds", settings.hostLossMilliseconds)
-    guard limit > 0 else { return }
-    if settings.redis.address != nil {
-      complain(about: key, "requires Sentinel or a cluster; with redis.address, set it to 0")
-    } else if settings.fastFailover == .never {
+    guard limit > 0, requireTopology(for: key, otherwise: "set it to 0") else { return }
+    if settings.fastFailover == .never {
       complain(about: key, "requires failover.fastFailover: true")
     } else if limit < HostLossTiming.recommendedMilliseconds {
       complain(about: key, "must be 0, or at least \(HostLossTiming.recommendedMilliseconds)")
@@ -47,26 +57,20 @@ extension Reader {
   private mutating func checkSessionLease() {
     let key = "failover.sessionLeaseMilliseconds"
     let length = settings.gateway.proxy.sessionLeaseMilliseconds
-    guard length > 0 else { return }
-    if settings.redis.address != nil {
-      complain(about: key, "requires Sentinel or a cluster; with redis.address, set it to 0")
-    } else if length < 1000 {
+    guard length > 0, requireTopology(for: key, otherwise: "set it to 0") else { return }
+    if length < 1000 {
       complain(about: key, "must be 0, or at least 1000")
     }
   }
 
   private mutating func checkSlowNodes() {
-    guard settings.avoidsSlowNodes, settings.redis.address != nil else { return }
-    complain(
-      about: "failover.avoidSlowNodes",
-      "requires Sentinel or a cluster; with redis.address, set it to false")
+    guard settings.avoidsSlowNodes else { return }
+    requireTopology(for: "failover.avoidSlowNodes", otherwise: "set it to false")
   }
 
   private mutating func checkAddressMap() {
     let key = "redis.addressMap"
-    if settings.redis.address != nil, !settings.redis.addressMap.isEmpty {
-      complain(about: key, "requires Sentinel or a cluster; with redis.address, remove it")
-    }
+    if !settings.redis.addressMap.isEmpty { requireTopology(for: key, otherwise: "remove it") }
     let announced = settings.redis.addressMap.map(\.announced.description)
     var seen: Set<String> = []
     if let repeated = announced.first(where: { !seen.insert($0).inserted }) {
@@ -76,10 +80,9 @@ extension Reader {
 
   /// Behind a fixed address, nothing says which replica a failover would promote.
   private mutating func checkDurability() {
-    guard settings.durability.usesInSyncSet, settings.redis.address != nil else { return }
-    complain(
-      about: "durability.replicas",
-      "in-sync requires Sentinel or a cluster; with redis.address, set it to all or a number")
+    guard settings.durability.usesInSyncSet else { return }
+    requireTopology(
+      for: "durability.replicas", value: "in-sync", otherwise: "set it to all or a number")
   }
 
   /// An unknown command would silently allow nothing.
