@@ -4,7 +4,7 @@ import Glibc
 
 /// The guard's drop-in for the unit of a node that already runs.
 package struct GuardDropIn {
-  /// The default name of the guard's settings file, beside the node's own.
+  /// The default name of the guard's settings file, in the same directory as `redis.conf`.
   package static let settingsName = "holdfast.yaml"
 
   package let text: String

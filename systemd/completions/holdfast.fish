@@ -341,7 +341,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "h
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard" -eq 1' -fa 'check' -d 'Test the guard without restarting a node.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard" -eq 1' -fa 'start' -d 'Wait until a node can start without overwriting newer data.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast guard" -eq 1' -fa 'stop' -d 'Hand over a node\'s master role before it stops.'
-complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard install" config' -l 'config' -d 'A file from \'holdfast init\'. (default: holdfast.yaml beside the node\'s file)' -rF
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard install" config' -l 'config' -d 'A file from \'holdfast init\'. (default: holdfast.yaml next to redis.conf)' -rF
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard install" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard install" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast guard check" config' -l 'config' -d 'With redis.conf, a file from \'holdfast init\'. (default: the daemon\'s)' -rF

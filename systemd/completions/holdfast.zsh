@@ -510,7 +510,7 @@ _holdfast_guard_install() {
     local -i ret=1
     local -ar arg_specs=(
         '*:unit:'
-        '--config[A file from '\''holdfast init'\''. (default\: holdfast.yaml beside the node'\''s file)]:path:_files'
+        '--config[A file from '\''holdfast init'\''. (default\: holdfast.yaml next to redis.conf)]:path:_files'
         '--version[Show the version.]'
         '(-h --help)'{-h,--help}'[Show help information.]'
     )

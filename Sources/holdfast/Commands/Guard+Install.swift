@@ -31,7 +31,7 @@ extension Guard {
     var units: [String] = []
     @Option(
       help: ArgumentHelp(
-        "A file from 'holdfast init'. (default: holdfast.yaml beside the node's file)",
+        "A file from 'holdfast init'. (default: holdfast.yaml next to redis.conf)",
         valueName: "path"), completion: .file())
     var config: String?
     @OptionGroup(visibility: .private) var common: Common
