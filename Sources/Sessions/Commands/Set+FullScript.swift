@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+
+// Writes with `SessionScript.set`, which handles moved sessions, retries and conflicts.
+extension SessionSet {
+  /// Reads the epochs again first, because they may have come from another master.
+  mutating func startOver(_ now: Int64) -> SessionStep {
+    isOutdated = false
+    flow.epochs.forget()
+    return runScript(now)
+  }
+
+  mutating func runScript(_ now: Int64) -> SessionStep {
+    stage = .script
+    return begin(nowMilliseconds: now)
+  }
+
+  mutating func begin() -> SessionStep {
+    guard baseVersion == nil else { return checkVersion() }
+    return readLayoutIfNeeded { work in
+      let (key, field) = (work.keys.session(work.followed.stored), bytes("version"))
+      let call: RedisCall =
+        work.flow.epochs.global.layout == .braces
+        ? .command("HGET", [key, field]) : .command("HGET", movable: [key], [field])
+      // Zero is a safe lower bound: it only makes a retry more likely to be uncertain.
+      return work.send([call.optional]) { work, replies in
+        work.baseVersion = replies[0].clampedInteger ?? 0
+        return work.write(heldUntil: nil)
+      }
+    }
+  }
+
+  /// After a failover, the write may succeed only if the session still has the data that was read.
+  private mutating func checkVersion() -> SessionStep {
+    checkedChangeCount = context.reads?.changeCount
+    required?.isRejected = false
+    let now = flow.nowMilliseconds
+    guard let required, required.mayBeDiscarded(at: now) else { return write(heldUntil: nil) }
+    return readCurrent { work, answer in
+      let hasNumber = answer.word == .ok && answer.integer(0) == required.number
+      work.required?.isRejected = !hasNumber || required.isReused(by: answer.bytes(1), at: now)
+      return work.write(heldUntil: nil)
+    }
+  }
+
+  private mutating func readCurrent(then next: @escaping Then<ScriptAnswer>) -> SessionStep {
+    let key = keys.session(followed.stored)
+    return runWithEpochs(
+      { RedisCall(SessionScript.current, [key], $0.arguments, .read) }, then: next)
+  }
+
+  private mutating func write(heldUntil: [UInt8]?) -> SessionStep {
+    let names = [keys.session(followed.stored), keys.lock(followed.stored)]
+    var arguments = [
+      nonce, data.bytes, data.expandedBytes.map { bytes($0) } ?? [],
+      required?.argument ?? [], token, flag(!slides), context.slidingPercent,
+      mayHaveWritten ? bytes(baseVersion ?? 0) : [],
+    ]
+    if let heldUntil { arguments.append(heldUntil) }
+    return runWithEpochs { [arguments] in
+      RedisCall(SessionScript.set, names, $0.arguments + arguments)
+    } then: {
+      $0.scriptAnswered($1, hasCheckedFormerLock: heldUntil != nil)
+    }
+  }
+
+  private mutating func scriptAnswered(_ answer: ScriptAnswer, hasCheckedFormerLock: Bool)
+    -> SessionStep
+  {
+    switch answer.word {
+    case .ok:
+      learn(answer)
+      return reply(.value(answer[0]), after: activating(followed.stored, after: answer))
+    case .none: return .reply(.noSession)
+    case .moved:
+      // The tombstone's history has ruled out an earlier write, and it has no version.
+      (mayHaveWritten, writtenVersion, baseVersion) = (false, nil, version)
+      guard followed.follow(answer) else { return followed.limitError ?? .reply(.noSession) }
+      required?.addRead(of: followed.stored)
+      return begin()
+    case .more: return .reply(writtenVersion.map { .value(.integer($0)) } ?? .writeUncertain)
+    case .conflict:
+      guard let merge, !merge.isExhausted else { return .reply(.conflict(answer.integer(0) ?? 0)) }
+      // The script has ruled out that an earlier attempt was written.
+      (mayHaveWritten, writtenVersion) = (false, nil)
+      guard let backoff = merge.backoffMilliseconds(nonce: nonce) else { return readForMerge() }
+      return pause(milliseconds: backoff) { $0.readForMerge() }
+    case .lockLost where hasCheckedFormerLock: return .reply(.lockLost)
+    case .lockLost:
+      return checkFormerLock(answer, token: token) { work, expiry in
+        expiry == nil ? .reply(.lockLost) : work.write(heldUntil: expiry)
+      }
+    case .mismatch, .limit, .taken, .epoch, .wait: return .unexpected
+    }
+  }
+
+  private mutating func readForMerge() -> SessionStep { readCurrent { $0.writeMerged(into: $1) } }
+
+  private mutating func writeMerged(into answer: ScriptAnswer) -> SessionStep {
+    if answer.word == .moved {
+      return followed.follow(answer) ? readForMerge() : followed.limitError ?? .reply(.noSession)
+    }
+    guard answer.word == .ok, let current = answer.integer(0) else { return .reply(.noSession) }
+    let found = StoredData(
+      bytes: answer.bytes(1) ?? [], expandedBytes: answer.integer(2).map { Int($0) })
+    let (session, context) = (followed.stored, context)
+    switch merge?.apply(to: found, of: session, context) {
+    case .write(let merged):
+      (data, digest, baseVersion) = (merged, merged.digest, current)
+      required = RequiredVersion(current, data: found, context, at: flow.nowMilliseconds)
+      return write(heldUntil: nil)
+    case .refused(let refusal): return .reply(.error(refusal.text))
+    case .tooManyMembers: return .reply(.tooManyMembers(current))
+    case .unmergeable, nil: return .reply(.conflict(current))
+    }
+  }
+
+  /// Caches the result. A retry returns only the version, because the session may have changed
+  /// since.
+  private mutating func learn(_ answer: ScriptAnswer) {
+    guard let version = answer.integer(0), let rest = answer.integer(2),
+      let idle = answer.integer(3)
+    else { return }
+    let user = answer.bytes(1)
+    hint = SessionHint(
+      stored: followed.stored, user: user,
+      content: SessionHint.Content(
+        version: version, digest: digest, isCompressed: data.expandedBytes != nil,
+        idleMilliseconds: idle, epoch: user == nil ? nil : flow.epochs.ofUser,
+        slidesMilliseconds: flow.nowMilliseconds.addingClamped(rest)),
+      globalEpoch: flow.epochs.global)
+  }
+
+}
