@@ -143,8 +143,17 @@ package final class TopologyMonitor: Sendable {
 
   /// The tracker's current status.
   package var status: TrackerStatus {
-    var status = lastSnapshot.withLock { $0 }?.status ?? TrackerStatus()
+    var status = lastSnapshot.withLock { $0 }?.status ?? initialStatus
     status.layout?.slowNodes = nodeSpeeds.slow.sorted { $0.description < $1.description }
+    return status
+  }
+
+  /// The status before the loop's first iteration. Only a fixed address has no layout.
+  private var initialStatus: TrackerStatus {
+    var status = TrackerStatus()
+    if case .fixed = configuration.mode { return status }
+    status.layout = ServerLayout(
+      isCluster: configuration.cluster != nil, voters: .init(ready: [], knownCount: 0), shards: [])
     return status
   }
 

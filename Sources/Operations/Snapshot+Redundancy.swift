@@ -12,10 +12,6 @@ extension Snapshot {
     where shard.minReplicasToWrite > 0 {
       status.layout?.shards[index].minReplicasToWrite = minReplicasToWrite ?? 1
     }
-    // A client can ask before the monitor's first report.
-    if status.layout == nil, settings.cluster.isEnabled || !settings.sentinel.addresses.isEmpty {
-      return .atRisk(reason: "holdfastd has not reached the servers yet", advice: "Try again.")
-    }
     guard let placement = status.redundancy(settings.durability.writeRule) else { return nil }
     // An expired certificate also explains why a server has not returned.
     return certificateRisk ?? (placement.isAtRisk ? placement : nodeRisk ?? placement)

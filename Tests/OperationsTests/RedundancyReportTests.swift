@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Monitor
+import NIOCore
+import NIOPosix
 import Settings
 import Testing
 import Wording
@@ -51,9 +54,16 @@ struct RedundancyReportTests {
     #expect(!Snapshot().metrics.contains("holdfast_redundant"))
   }
 
-  @Test func aDaemonThatHasJustStartedIsAtRisk() {
+  @Test(arguments: [false, true]) func aDaemonThatHasJustStartedIsAtRisk(unlessFixed isFixed: Bool)
+  {
+    let address = NodeAddress(host: "s", port: 26379)
+    let configuration = MonitorConfiguration(
+      mode: isFixed ? .fixed(address) : .sentinels(addresses: [address], masterName: "m"))
+    let monitor = TopologyMonitor(
+      configuration: configuration, group: MultiThreadedEventLoopGroup.singleton, onView: { _ in },
+      onNote: { _ in })
     var starting = Snapshot()
-    starting.settings.sentinel.addresses = [NodeAddress(host: "s", port: 26379)]
-    #expect(starting.redundancyReport.state == "at-risk")
+    starting.monitor = monitor.status
+    #expect(starting.redundancyReport.state == (isFixed ? "unknown" : "at-risk"))
   }
 }
