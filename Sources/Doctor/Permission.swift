@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// A command that Holdfast's ACL user must be allowed to run.
 package struct Permission: Sendable, Hashable {
@@ -36,6 +37,15 @@ package struct Permission: Sendable, Hashable {
   /// A switchover with Sentinel pauses the master only if it can end that pause. This has no
   /// harmless form, so only `ACL DRYRUN` can check it.
   package static let clientUnpause = Permission("CLIENT UNPAUSE")
+
+  /// What a starting guard reads from other nodes: their marks, and the time of their last write.
+  package static func guardStart(in kind: DeploymentKind) -> [Permission] {
+    let key = kind == .cluster ? StampKey.name(tag: "0") : StampKey.name
+    return [
+      Permission("CONFIG GET", [GuardMark.parameter]),
+      Permission("PEXPIRETIME", [key], pattern: "~\(StampKey.name)*"),
+    ]
+  }
 
   /// The `ACL SETUSER` rules for commands such as `CLUSTER INFO`.
   package static func rules(allowing commands: [String]) -> [String] {

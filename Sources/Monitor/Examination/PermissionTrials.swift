@@ -78,15 +78,17 @@ extension TopologyMonitor {
 extension ServerProbe {
   package enum HandoverRole: Sendable { case sentinel, node, clusterNode }
 
-  /// The ACL rules that this login lacks for a guard's handover.
+  /// The ACL rules that this login lacks for a guard's start and handover.
   package func missingRules(at address: NodeAddress, as role: HandoverRole) async throws(Failure)
     -> [String]
   {
     let needed: [Permission] =
       switch role {
       case .sentinel: Feature.fastFailover.permissions(in: .sentinel).filter(\.isForSentinels)
-      case .node: Feature.repointing.permissions(in: .sentinel) + [.clientPause]
-      case .clusterNode: [.clusterFailover]
+      case .node:
+        Feature.repointing.permissions(in: .sentinel) + [.clientPause]
+          + Permission.guardStart(in: .sentinel)
+      case .clusterNode: [.clusterFailover] + Permission.guardStart(in: .cluster)
       }
     return try await PermissionTrials.deniedPermissions(
       of: needed, user: credentials?.username ?? "default"

@@ -68,7 +68,8 @@ def check_broken_hosts(lab):
         finds("turns on TLS")
     with appended(CONF, "port 6400"):
         finds("list neither", "")
-    for rule, undo, text in [("-replicaof", "+@all", "Grant +replicaof"), ("off", "on", "rejects the username")]:
+    denials = [(f"-{name}", "+@all", f"Grant +{name}") for name in ("replicaof", "config|get", "pexpiretime")]
+    for rule, undo, text in [*denials, ("off", "on", "rejects the username")]:
         with resp.Connection((HOST, 6380), timeout=5) as admin:
             admin.pipeline([("AUTH", lab.password), ("ACL", "SETUSER", "default", rule)])
             finds(text, "")
