@@ -53,6 +53,19 @@ import Testing
     #expect(shard.rig.worker.statistics.longestWaitMilliseconds >= 680)
   }
 
+  @Test func aWaitForReplicasContinuesTheWaitForTheMaster() {
+    let shard = InSyncShard(replicas: [1, 2])
+    #expect(shard.send("SET a 1", for: 200) == ["+OK"])
+    (shard.acknowledging, shard.redis.server.isHoldingReplies) = ([1], true)
+    #expect(shard.send("SET b 1", for: 400).isEmpty)
+    shard.redis.server.isHoldingReplies = false
+    shard.rig.cut(shard.redis.server)
+    #expect(shard.run(for: 700).isEmpty)
+    shard.acknowledging = [1, 2]
+    #expect(shard.run(for: 200) == ["+OK"])
+    #expect((1080...1300).contains(shard.rig.worker.statistics.longestWaitMilliseconds))
+  }
+
   @Test func aTransactionThatRedisHasRejectedDoesNotWaitAgainAtExec() {
     let shard = InSyncShard(replicas: [1])
     shard.acknowledging = []

@@ -252,6 +252,18 @@ import Testing
     #expect(rig.failovers.all[0].figures.waited == 0)
   }
 
+  @Test(arguments: [false, true]) func aWriteThatItsStampResolvesCountsAsWaiting(isCluster: Bool) {
+    let shard = StampedShard(isCluster: isCluster)
+    let client = shard.execute(["SET a 1"])
+    shard.master.server.isHoldingReplies = true
+    shard.rig.advance(400)
+    shard.failOver(to: shard.master.data)
+    #expect(shard.replies(to: client) == ["+OK"])
+    let statistics = shard.rig.worker.statistics
+    #expect(statistics.resolved == 1 && statistics.resent == 0)
+    #expect((400...500).contains(statistics.longestWaitMilliseconds))
+  }
+
   /// The master pauses, and then answers on the same connection.
   @Test func requestInFlightDuringPauseCountsAsWaiting() {
     let master = FakeMaster()

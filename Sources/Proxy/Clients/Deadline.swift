@@ -56,6 +56,15 @@ extension WorkerContext {
     return client.deadline.milliseconds
   }
 
+  /// The milliseconds since a command began to wait; nil unless it started the client's deadline.
+  func timeWaited(by client: Client, _ position: UInt64) -> Int64? {
+    let deadline = client.deadline
+    guard deadline.milliseconds != 0, deadline.position == position, !deadline.isExtended else {
+      return nil
+    }
+    return now - (deadline.milliseconds - configuration.waitMilliseconds)
+  }
+
   /// An available new master is still tried, however long the old one was silent.
   private static let lastChanceMilliseconds: Int64 = 1000
 

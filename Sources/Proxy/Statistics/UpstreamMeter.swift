@@ -127,12 +127,14 @@ struct UpstreamMeter {
     failover.closedBlocked += 1
   }
 
-  mutating func waited(milliseconds: Int64, for reason: WaitTimes.Reason) {
+  /// - Parameter total: The request's whole wait, if it may have waited for another reason first.
+  mutating func waited(milliseconds: Int64, for reason: WaitTimes.Reason, total: Int64? = nil) {
     counts.waits.add(milliseconds, reason)
-    counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, milliseconds)
+    let whole = max(milliseconds, total ?? 0)
+    counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, whole)
     // The first client of a database waits for a link even without a failover.
-    guard isPartOfFailover(waitSince: nowMicroseconds / 1000 - milliseconds) else { return }
-    failover.addWait(milliseconds)
+    guard isPartOfFailover(waitSince: nowMicroseconds / 1000 - whole) else { return }
+    failover.addWait(whole)
   }
 
   /// A failover also causes the waits of writes that the new master rejects from the start, as it

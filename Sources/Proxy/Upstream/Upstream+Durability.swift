@@ -272,10 +272,10 @@ extension Upstream {
     case (.confirmation, _):
       delegate?.replicationConfirmed(client, due.position, isConfirmed: verdict == .release)
     case (.write, .release) where item.count > 1:
-      recordWait(item)
+      recordWait(item, of: client)
       item.reply.withUnsafeBytes { context.answer(client, due.position, $0, count: item.count) }
     case (.write, .release):
-      recordWait(item)
+      recordWait(item, of: client)
       item.reply.withUnsafeBytes { complete(client, due, $0) }
     case (.write, .expire(let fallback)):
       if item.facts.replicas != nil { meter.unreplicated() }
@@ -319,13 +319,16 @@ extension Upstream {
       due, isError: type == UInt8(ascii: "-") || type == UInt8(ascii: "!"), count: count)
   }
 
-  private func recordWait(_ item: HeldReply) {
+  private func recordWait(_ item: HeldReply, of client: Client) {
     let waited = (Instant(now) - item.facts.arrived).count
     // A routine confirmation, or renewal of the write lease, takes at most one round.
     let isWait =
       waited > Barrier.sliceMilliseconds
       ? item.isWait || item.facts.needsWriteLease : item.isWait && item.facts.replicas == nil
     guard isWait else { return }
-    for _ in 0..<item.count { meter.waited(milliseconds: waited, for: .fence) }
+    // The write may have waited for this master first. A blocking command chose its own wait.
+    let total =
+      item.due.traffic == .pinned ? nil : context.timeWaited(by: client, item.due.position)
+    for _ in 0..<item.count { meter.waited(milliseconds: waited, for: .fence, total: total) }
   }
 }

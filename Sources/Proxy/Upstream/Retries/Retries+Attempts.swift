@@ -73,6 +73,7 @@ extension Retries {
       var isResolved = verdict == .resend
       if case .keep(let reply) = verdict {
         isResolved = true
+        recordWait(command)
         releaseBudget(command)
         client.deferred.removeOne()
         upstream.holdAgain(

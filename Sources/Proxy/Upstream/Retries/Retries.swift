@@ -104,7 +104,7 @@ struct Retries: UpstreamComponent {
     context.reconsider(client)
   }
 
-  private func recordWait(_ command: DeferredCommand) {
+  func recordWait(_ command: DeferredCommand) {
     guard isCounted(command) else { return }
     upstream.meter.waited(
       milliseconds: now - (command.deadlineMilliseconds - configuration.waitMilliseconds),
