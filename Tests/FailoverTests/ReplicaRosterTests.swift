@@ -9,9 +9,11 @@ import Testing
   let b = TrackerDriver.b
   let c = TrackerDriver.c
 
-  private func driver(_ replicas: [ReplicaRecord], unannounced: Int = 0) -> Driver {
-    var driver = Driver()
-    for (index, sentinel) in Driver.sentinels.enumerated() {
+  private func driver(
+    _ replicas: [ReplicaRecord], unannounced: Int = 0, sentinels: [NodeAddress] = Driver.sentinels
+  ) -> Driver {
+    var driver = Driver(seeds: sentinels)
+    for (index, sentinel) in sentinels.enumerated() {
       var poll = SentinelPoll(
         address: sentinel, id: "id-\(index + 1)", record: MasterRecord(configEpoch: 1),
         master: Driver.a, replicas: replicas)
@@ -41,14 +43,18 @@ import Testing
   }
 
   @Test func aSlowReplicaIsLeftOutOnlyForAHealthyOneThatSentinelPrefers() {
+    // With all sentinels on the replicas' host, none needs to be restricted.
+    let (b, c) = (NodeAddress(host: "local", port: 6380), NodeAddress(host: "local", port: 6381))
     func isLeftOut(
       slow: Set<NodeAddress>, priority: Int = 100, hasPacketLoss: Bool = false,
-      _ offsets: [NodeAddress: UInt64?]
+      sentinelHost: String = "local", _ offsets: [NodeAddress: UInt64?]
     ) -> Bool {
-      var driver = driver([
+      let replicas = [
         ReplicaRecord(address: b, offset: 5),
         ReplicaRecord(address: c, priority: priority, offset: 5),
-      ])
+      ]
+      var driver = driver(
+        replicas, sentinels: (26379...26381).map { NodeAddress(host: sentinelHost, port: $0) })
       var speeds = NodeSpeeds(slow: slow)
       speeds.lossy = hasPacketLoss ? slow : []
       driver.send(speeds: speeds)
@@ -56,6 +62,7 @@ import Testing
     }
     #expect(isLeftOut(slow: [c], [b: 10, c: 9]))
     #expect(!isLeftOut(slow: [c], hasPacketLoss: true, [b: 10, c: 9]))
+    #expect(!isLeftOut(slow: [c], sentinelHost: "unknown", [b: 10, c: 9]))
     #expect(!isLeftOut(slow: [], [b: 10, c: 9]))
     #expect(!isLeftOut(slow: [b, c], [b: 10, c: 9]))
     #expect(!isLeftOut(slow: [c], [b: 9, c: 9]))

@@ -57,11 +57,10 @@ extension TrackerInput {
   var avoidedReplicas: Set<NodeAddress> {
     let isSafe = speeds.avoided.union(speeds.lossy).allSatisfy { node in
       let local = sentinels.records(on: node.host)
-      // No sentinel is sicker than the others if all or none of them share the node's host. But
-      // one may run there under another name.
-      guard !local.isEmpty, local.count < sentinels.own.count else {
-        return !speeds.lossy.contains(node)
-      }
+      // An unrecognized sentinel may run there under another address.
+      guard !local.isEmpty else { return false }
+      // No sentinel is sicker than the others if all of them share the node's host.
+      guard local.count < sentinels.own.count else { return !speeds.lossy.contains(node) }
       return local.allSatisfy(\.isVoteOnly)
     }
     return isSafe ? speeds.avoided : []

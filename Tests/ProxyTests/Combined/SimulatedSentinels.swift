@@ -81,8 +81,7 @@ final class SimulatedSentinels: SimulatedDeployment {
     )
   }
 
-  /// The daemon asks the first sentinel for a fast failover, and skips it immediately if it has the
-  /// address of a lost host. The model's addresses differ, so that sentinel is on the last host.
+  /// The first sentinel, which the daemon asks for a fast failover, is on the last host.
   func sentinel(onHost host: Int) -> ModelSentinel? { model.sentinels[(host + 1) % 3] }
 
   func failOver(_ shard: Int) { model.sentinels.first(where: \.isAlive)?.commandFailover() }

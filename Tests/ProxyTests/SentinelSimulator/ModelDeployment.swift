@@ -76,7 +76,7 @@ final class ModelDeployment {
     rig.makeDeterministic(seed: seed)
     var configuration = TrackerConfiguration(
       masterName: "sessions",
-      seeds: (1...3).map { NodeAddress(host: "sentinel-\($0)", port: 26_379) })
+      seeds: (1...3).map { ModelSentinel.Member($0).address })
     configuration.earlyCutOver = earlyCutOver
     configuration.fastFailover = fastFailover
     configuration.hostLoss = rig.worker.configuration.hostLoss

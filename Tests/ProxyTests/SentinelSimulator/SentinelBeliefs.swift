@@ -64,7 +64,7 @@ extension ModelSentinel {
 
     init(_ number: Int) {
       id = "id-\(number)"
-      address = NodeAddress(host: "sentinel-\(number)", port: 26_379)
+      address = NodeAddress(host: "127.0.0.1", port: 26_378 + number)
     }
   }
 
