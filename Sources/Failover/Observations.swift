@@ -73,8 +73,8 @@ public struct MasterRecord: Hashable, Sendable {
   /// How long ago the sentinel read the master's `INFO`, in milliseconds.
   package var infoAgeMilliseconds: Int64?
 
-  /// See ``VoteOnlySentinel``. ``quorum`` is then the value to restore.
-  package var isVoteOnly = false
+  /// See ``VoteOnlySentinel``. ``quorum`` is always the configured value.
+  package var restriction = QuorumRestriction.lifted
 
   /// The upper limit for counts of sentinels.
   public static let countMax = 10_000

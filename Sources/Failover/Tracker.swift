@@ -99,10 +99,11 @@ public struct TrackerStatus: Sendable, Equatable {
     /// Whether it monitors another deployment with the same master name.
     public var isStranger: Bool
     /// See ``VoteOnlySentinel``.
-    package var isVoteOnly = false
+    package var restriction = QuorumRestriction.lifted
     /// The names under which the other sentinels know its host.
     var announcedHosts: Set<String> = []
 
+    package var isVoteOnly: Bool { restriction != .lifted }
     package var hosts: Set<String> { announcedHosts.union([address.host]) }
 
     /// What a sentinel thinks of a master.

@@ -44,8 +44,8 @@ struct TrackerDriver {
   /// As the sentinels have it.
   var downAfterMilliseconds: Int64 = 0
   var quorum = 2
-  /// The number of the sentinel whose quorum is raised.
-  var voteOnlySentinel: Int?
+  /// By the sentinel's number.
+  var restrictions: [Int: QuorumRestriction] = [:]
   var silentMilliseconds: Int64 = 0
   var failoverTimeoutMilliseconds = MasterRecord.usualFailoverTimeoutMilliseconds
   var commanded: [(sentinel: NodeAddress, master: NodeAddress)] = []
@@ -140,7 +140,7 @@ struct TrackerDriver {
       configEpoch: epoch, flags: flags, failoverState: state, quorum: quorum, otherSentinels: 2,
       downAfterMilliseconds: downAfterMilliseconds, silentMilliseconds: silentMilliseconds,
       failoverTimeoutMilliseconds: failoverTimeoutMilliseconds, runID: runID)
-    record.isVoteOnly = number == voteOnlySentinel
+    record.restriction = restrictions[number] ?? .lifted
     now += 1
     send(
       .sentinelPolled(

@@ -22,10 +22,11 @@ struct VoteOnlySentinelTests {
         let seen = sentinels
         for (daemon, host) in hosts.enumerated() {
           let speeds = NodeSpeeds(slow: host.map { [NodeAddress(host: "h\($0)", port: 1)] } ?? [])
-          guard case .set(let address, let isOn) = daemons[daemon].decide(seen, speeds, now: now),
+          let decision = daemons[daemon].decide(seen, speeds, now: now)
+          guard case .change(let address, _, let new) = decision,
             let index = sentinels.firstIndex(where: { $0.address == address })
           else { continue }
-          sentinels[index].isVoteOnly = isOn
+          sentinels[index].restriction = new
         }
       }
     }
@@ -40,7 +41,7 @@ struct VoteOnlySentinelTests {
       let sick = random.number(in: 0..<3)
       site.run(blaming: [sick, sick, sick, sick], seconds: 60)
       #expect(site.restricted == [sick], "seed \(seed)")
-      site.run(blaming: [nil], seconds: 10)
+      site.run(blaming: [nil], seconds: 30)
       #expect(site.restricted == [sick], "seed \(seed)")
       site.run(blaming: [nil], seconds: 10)
       #expect(site.restricted == [], "seed \(seed)")
@@ -52,7 +53,20 @@ struct VoteOnlySentinelTests {
     speeds.lossy = isLossy ? speeds.suspected : []
     let sentinels = site.sentinels
     let decision = site.daemons[0].decide(sentinels, speeds, now: 0)
-    #expect(decision == (isLossy ? .set(sentinels[0].address, isVoteOnly: true) : .stay))
+    #expect(
+      decision == (isLossy ? .change(sentinels[0].address, from: .lifted, to: .active) : .stay))
+  }
+
+  @Test(arguments: [0, 1]) func ofTwoRestrictionsThatOfAStalledReplicaRemains(stalled: Int) {
+    var (sentinels, daemon) = (Site().sentinels, VoteOnlySentinel())
+    (sentinels[0].restriction, sentinels[1].restriction) = (.active, .active)
+    let speeds = NodeSpeeds(stalled: [NodeAddress(host: "h\(stalled)", port: 1)])
+    let decision = daemon.decide(sentinels, speeds, now: 0)
+    #expect(decision == .change(sentinels[1 - stalled].address, from: .active, to: .lifted))
+    // An unreachable sentinel's record may be outdated.
+    sentinels[1 - stalled].isReachable = false
+    let later = daemon.decide(sentinels, speeds, now: 1000)
+    #expect(later == .stay)
   }
 
   @Test func twoOtherSentinelsMustAnswer() {

@@ -111,7 +111,11 @@ struct Scheduler {
       return min(
         backoff, pace == .stable ? Self.stableBackoffMilliseconds : Self.urgentBackoffMilliseconds)
     }
-    if pace == .stable { return input.configuration.pollMilliseconds }
+    if pace == .stable {
+      // Polls renew the `RestrictionLease`.
+      let limit = record.isVoteOnly ? Self.urgentPollMilliseconds : .max
+      return min(input.configuration.pollMilliseconds, limit)
+    }
     if !input.sentinels.receivesAnnouncements(of: record) || input.generation == nil { return soon }
     let leader = input.failover?.leader ?? input.promotion?.leader
     if record.address == leader { return Self.leaderPollMilliseconds }

@@ -10,14 +10,23 @@ package struct VoteOnlySentinel: Sendable {
     case stay
     /// The restricted sentinel's host looks healthy, and needs frequent samples to prove it.
     case observe
-    case set(NodeAddress, isVoteOnly: Bool)
+    /// Applies only if the sentinel still reports `from`.
+    case change(NodeAddress, from: QuorumRestriction, to: QuorumRestriction)
   }
 
-  /// Added to the quorum, so that any daemon can restore the configured value.
-  package static let quorumOffset = 1000
-  private static let observationMilliseconds: Int64 = 15_000
+  /// An uninterrupted period in which one restriction has looked unnecessary.
+  private struct Observation {
+    let sentinel: NodeAddress
+    let restriction: QuorumRestriction
+    let since: Int64
+    let until: Int64
+  }
 
-  private var healthySince: Int64?
+  private static let healthyMilliseconds: Int64 = 15_000
+  /// A longer time between decisions means that this process was stalled.
+  private static let gapMillisecondsMax: Int64 = 4000
+
+  private var observation: Observation?
 
   package init() {}
 
@@ -26,28 +35,54 @@ package struct VoteOnlySentinel: Sendable {
   ) -> Decision {
     let own = sentinels.filter { !$0.isStranger && !$0.isForgotten }
     let restricted = own.filter(\.isVoteOnly).sorted { $0.id ?? "" < $1.id ?? "" }
-    let since = healthySince.take() ?? now
-    guard let first = restricted.first else {
-      // Under heavy packet loss, writes leave a replica out as unreachable before it is marked.
-      let hosts = Set(speeds.avoided.union(speeds.suspected.intersection(speeds.lossy)).map(\.host))
-      let sick = own.filter { !hosts.isDisjoint(with: $0.hosts) }
-      guard let target = sick.first, sick.allSatisfy({ $0.id == target.id }),
-        own.count(where: { $0.isReachable && $0.id != target.id }) >= 2
-      else { return .stay }
-      return .set(target.address, isVoteOnly: true)
+    let earlier = observation.take()
+    let reachable = restricted.filter(\.isReachable)
+    // Two daemons have blamed different hosts. That could block a failover, and no write skips a
+    // replica meanwhile, so one restriction is lifted immediately.
+    if let last = reachable.last, last.id != reachable.first?.id {
+      let behind = Set(speeds.stalled.map(\.host))
+      let surplus = reachable.last { behind.isDisjoint(with: $0.hosts) } ?? last
+      return .change(surplus.address, from: surplus.restriction, to: .lifted)
     }
-    // Two daemons have blamed different hosts.
-    if restricted.contains(where: { $0.id != first.id }) {
-      return restricted.last(where: \.isReachable).map { .set($0.address, isVoteOnly: false) }
-        ?? .stay
+    if let sick = Self.sickSentinel(own, speeds),
+      restricted.allSatisfy({ $0.id == sick.id && $0.restriction == .ending })
+    {
+      return .change(sick.address, from: sick.restriction, to: .active)
     }
     let hosts = Set(speeds.possiblyAvoided.union(speeds.lossy).map(\.host))
-    guard first.isReachable, restricted.allSatisfy({ hosts.isDisjoint(with: $0.hosts) }) else {
-      return .stay
+    guard let first = reachable.first, reachable.allSatisfy({ hosts.isDisjoint(with: $0.hosts) })
+    else { return .stay }
+    return end(first, earlier, now)
+  }
+
+  private static func sickSentinel(_ own: [TrackerStatus.Sentinel], _ speeds: NodeSpeeds)
+    -> TrackerStatus.Sentinel?
+  {
+    // Under heavy packet loss, writes leave a replica out as unreachable before it is marked.
+    let hosts = Set(speeds.avoided.union(speeds.suspected.intersection(speeds.lossy)).map(\.host))
+    let sick = own.filter { !hosts.isDisjoint(with: $0.hosts) }
+    guard let target = sick.first, sick.allSatisfy({ $0.id == target.id }),
+      own.count(where: { $0.isReachable && $0.id != target.id }) >= 2
+    else { return nil }
+    return target
+  }
+
+  /// Ends a healthy host's restriction, and lifts it once no ``RestrictionLease`` is left.
+  private mutating func end(
+    _ sentinel: TrackerStatus.Sentinel, _ earlier: Observation?, _ now: Int64
+  ) -> Decision {
+    let (address, restriction) = (sentinel.address, sentinel.restriction)
+    var since = now
+    if let earlier, earlier.sentinel == address, earlier.restriction == restriction,
+      now - earlier.until <= Self.gapMillisecondsMax
+    {
+      since = earlier.since
     }
-    healthySince = since
-    return now - since < Self.observationMilliseconds
-      ? .observe : .set(first.address, isVoteOnly: false)
+    observation = Observation(sentinel: address, restriction: restriction, since: since, until: now)
+    let (wait, next): (Int64, QuorumRestriction) =
+      restriction == .active
+      ? (Self.healthyMilliseconds, .ending) : (RestrictionLease.endingMilliseconds, .lifted)
+    return now - since < wait ? .observe : .change(address, from: restriction, to: next)
   }
 }
 
@@ -61,7 +96,8 @@ extension TrackerInput {
       guard !local.isEmpty else { return false }
       // No sentinel is sicker than the others if all of them share the node's host.
       guard local.count < sentinels.own.count else { return !speeds.lossy.contains(node) }
-      return local.allSatisfy(\.isVoteOnly)
+      return local.allSatisfy { $0.restrictionLease.isValid(at: now) }
+        && sentinels.own.allSatisfy { !$0.isVoteOnly || $0.id == local.first?.id }
     }
     return isSafe ? speeds.avoided : []
   }

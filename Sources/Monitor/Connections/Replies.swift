@@ -23,8 +23,8 @@ extension MasterRecord {
         ?? Self.usualFailoverTimeoutMilliseconds,
       runID: fields["runid"]?.text.flatMap { $0.isEmpty ? nil : $0 })
     infoAgeMilliseconds = Self.infoAge(fields)
-    isVoteOnly = (quorum - 1) / VoteOnlySentinel.quorumOffset == 1
-    if isVoteOnly { quorum -= VoteOnlySentinel.quorumOffset }
+    restriction = QuorumRestriction(quorum: quorum)
+    quorum -= restriction.rawValue
   }
 
   fileprivate static func infoAge(_ fields: [String: RESPValue]) -> Int64? {

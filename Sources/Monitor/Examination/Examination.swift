@@ -188,7 +188,7 @@ extension TopologyMonitor {
       (collector) async throws(ConnectionError) in
       let record = try await collector.readSentinel(masterName: name)
       // Without the setting, no daemon would restore the quorum.
-      if configuration.avoidsSlowNodes, let record, record.isVoteOnly {
+      if configuration.avoidsSlowNodes, let record, record.restriction != .lifted {
         collector.server.settings["quorum"] = "\(record.quorum)"
         collector.server.quorumRefusal = nil
       }

@@ -17,14 +17,15 @@ extension TopologyMonitor {
       let now = Self.nowMilliseconds
       let decision = decider.decide(status.sentinels, nodeSpeeds, now: now)
       if decision == .observe { requestNodeSpeeds() }
-      guard case .set(let sentinel, let isVoteOnly) = decision,
+      guard case .change(let sentinel, let old, let new) = decision,
         now >= retryAt || decision != attempted,
-        !isVoteOnly || configuration.areWritesReplicated()
+        new != .active || configuration.areWritesReplicated()
       else { continue }
       (attempted, retryAt) = (decision, now + Self.restrictionRetryMilliseconds)
-      for _ in 0..<Self.restrictionAttemptsMax where !Task.isCancelled {
+      // The other changes must rest on a current observation.
+      for _ in 0..<(new == .active ? Self.restrictionAttemptsMax : 1) where !Task.isCancelled {
         do throws(ConnectionError) {
-          try await set(sentinel, isVoteOnly: isVoteOnly, masterName: name)
+          try await change(sentinel, from: old, to: new, masterName: name)
           break
         } catch {
           if error.failure != .timedOut { break }
@@ -34,18 +35,22 @@ extension TopologyMonitor {
   }
 
   /// Idempotent, so several daemons may do this together. Doctor reports a missing permission.
-  private func set(_ sentinel: NodeAddress, isVoteOnly: Bool, masterName: String)
-    async throws(ConnectionError)
-  {
+  private func change(
+    _ sentinel: NodeAddress, from old: QuorumRestriction, to new: QuorumRestriction,
+    masterName: String
+  ) async throws(ConnectionError) {
     let (link, timeout) = (try await sentinelLinks.open(sentinel), ServerLinks.replyMilliseconds)
+    let askedAt = Self.nowMilliseconds
     let fields = try await link.ask(
       [["SENTINEL", "MASTER", masterName]], timeoutMilliseconds: timeout)
     guard let record = fields.first.flatMap({ MasterRecord($0) }) else { return }
-    if record.isVoteOnly != isVoteOnly {
-      let quorum = record.quorum + (isVoteOnly ? VoteOnlySentinel.quorumOffset : 0)
-      let replies = try await link.ask([["SENTINEL", "SET", masterName, "quorum", "\(quorum)"]])
+    // A change that is late, as after a stall, could overwrite another daemon's.
+    if record.restriction == old, Self.nowMilliseconds - askedAt <= 2 * timeout {
+      let quorum = record.quorum + new.rawValue
+      let replies = try await link.ask(
+        [["SENTINEL", "SET", masterName, "quorum", "\(quorum)"]], timeoutMilliseconds: 2 * timeout)
       if case .error? = replies.first { return }
-      configuration.onVoteOnly(sentinel, isVoteOnly)
+      if old == .lifted || new == .lifted { configuration.onVoteOnly(sentinel, new != .lifted) }
     }
     report(LinkReport(generation: 0, request: .replicas))
   }

@@ -35,8 +35,7 @@ struct SentinelRecord {
 
   private(set) var knowsMaster = true
   private(set) var report: SentinelReport?
-  /// Sentinel saves its quorum, so this still holds while it is unreachable.
-  private(set) var isVoteOnly = false
+  private(set) var restrictionLease = RestrictionLease()
   /// Its name for the master when it last led no failover, with the run id and epoch at that time.
   private(set) var masterName: (address: NodeAddress, runID: String, epoch: UInt64)?
   /// Until when it is in TILT mode. It decides nothing then, and a failover that it leads pauses.
@@ -60,6 +59,7 @@ struct SentinelRecord {
     (self.address, self.isSeed, self.listedAt) = (address, isSeed, listedAt)
   }
 
+  var isVoteOnly: Bool { restrictionLease.restriction != .lifted }
   var wasTried: Bool { isReachable || failure != nil }
 
   /// Whether polls and announcements come from the same sentinel, as far as is known.
@@ -103,7 +103,8 @@ struct SentinelRecord {
       tiltedUntil = isTilted ? max(tiltedUntil, input.now + Self.tiltMilliseconds) : .min
     }
     updateReport(from: poll, isLeaderIdle: isLeaderIdle, input, &effects)
-    isVoteOnly = poll.record?.isVoteOnly == true
+    restrictionLease.observe(
+      poll.record?.restriction ?? .lifted, askedAt: report?.askedAt ?? polledAt, now: input.now)
     if poll.replicas != nil { replicasMaster = report?.master }
     return true
   }

@@ -143,7 +143,7 @@ extension TrackerStatus {
       replicas: lists.ofMaster ?? [], failoversHastened: fastFailovers,
       isMaintained: input.nodes.isAnyInMaintenance)
     for (index, record) in set.records.enumerated() {
-      sentinels[index].isVoteOnly = record.isVoteOnly
+      sentinels[index].restriction = record.restrictionLease.restriction
       sentinels[index].announcedHosts = set.announcedHosts(of: record)
     }
     areReplicasKnown = lists.ofMaster != nil

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+/// Whether a sentinel may lead a failover. Daemons share this through the sentinel's quorum.
+package enum QuorumRestriction: Int, Sendable {
+  case lifted = 0
+  /// It only votes, so writes may skip the replica on its host.
+  case active = 1000
+  /// It still only votes, until every daemon has stopped skipping that replica.
+  case ending = 2000
+
+  /// The raw value is added to the configured quorum, so that any daemon can restore that.
+  package init(quorum: Int) {
+    self = Self(rawValue: (max(quorum, 1) - 1) / 1000 * 1000) ?? .lifted
+  }
+}
+
+/// How long one daemon may rely on a sentinel's restriction, which another daemon can end.
+struct RestrictionLease {
+  private static let durationMilliseconds: Int64 = 15_000
+  /// Allows for a daemon's next tick, and for a `SENTINEL SET` in flight.
+  private static let marginMilliseconds: Int64 = 5000
+  /// How long a restriction must have been ending for all leases to have expired.
+  static let endingMilliseconds = durationMilliseconds + marginMilliseconds
+
+  /// Sentinel saves its quorum, so this is kept while the sentinel is unreachable.
+  private(set) var restriction = QuorumRestriction.lifted
+  private var expiresAt = Int64.min
+  private var renewableAt = Int64.min
+
+  mutating func observe(_ restriction: QuorumRestriction, askedAt: Int64, now: Int64) {
+    // Sentinel has no compare-and-set, so another daemon may still lift what it read as ending.
+    if self.restriction == .ending { renewableAt = now + Self.marginMilliseconds }
+    self.restriction = restriction
+    let isRenewed = restriction == .active && askedAt >= renewableAt
+    expiresAt = isRenewed ? askedAt + Self.durationMilliseconds : .min
+  }
+
+  func isValid(at now: Int64) -> Bool { now < expiresAt }
+}
