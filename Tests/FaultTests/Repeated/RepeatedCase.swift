@@ -55,10 +55,11 @@ struct RepeatedCase {
     let isOfOneKey = !random.oneIn(4)
     func take(_ isFit: ([[UInt8]]) -> Bool) -> [[UInt8]] {
       var words: [[UInt8]] = []
-      for _ in 0..<50 where words.isEmpty || !isFit(words) {
+      for _ in 0..<50 {
         let pattern = random.pick(random.oneIn(6) ? DataPatterns.generic : subject)
         words = pattern.arguments(&random, value: Vocabulary.value)
         if isOfOneKey { words = words.map(Self.firstKey) }
+        if !words.isEmpty, isFit(words) { break }
       }
       return words
     }
