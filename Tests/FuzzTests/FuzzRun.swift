@@ -15,11 +15,11 @@ struct FuzzRun {
   /// A round that computes for so long hangs, or keeps a client waiting all the same.
   private static let slowSeconds = 5.0
   private static let failuresMax = 3
-  /// The full tier runs this many times the default tier's rounds.
+  /// The full tier runs this many times the standard tier's rounds.
   private static let fullFactor: UInt64 = 5
 
   let target: CurrentRound
-  /// The default tier's number of fixed seeds, worth about 4 s of CPU time in a debug build.
+  /// The standard tier's number of fixed seeds, worth about 4 s of CPU time in a debug build.
   let rounds: UInt64
   /// Seeds that once found a bug.
   var regressions: [UInt64] = []

@@ -76,7 +76,7 @@ import Testing
     }
   }
 
-  /// - Parameter seeds: The default tier's seeds, chosen to cover every kind of fault.
+  /// - Parameter seeds: The standard tier's seeds, chosen to cover every kind of fault.
   private func simulate(_ mode: Scenario.Mode, seeds: [UInt64]) async {
     var coverage = Coverage()
     for seed in TestRun.seeds(seeds + (TestRun.isFull ? Array(1...50) : []), exploring: 500) {
