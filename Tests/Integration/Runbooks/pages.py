@@ -26,4 +26,5 @@ NODES = _blocks("nodes.md", """
     stop_new_host start_new_host reset_sentinel check_sentinel list_nodes forget_node add_node promote replace_seed
     check_health restart_node switch_master switch_shard restart_sentinel check_replica""")
 PATCHING = _blocks("patching.md", "settle_sentinel settle_cluster patch list_outdated")
+UPGRADING = _blocks("../upgrading.md", "packages servers daemon_settings guard_settings restart")
 WALKTHROUGH = _blocks("walkthrough.md", "prepare generate_sentinel generate_cluster install check reboot settle")

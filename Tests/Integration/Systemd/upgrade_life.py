@@ -14,8 +14,8 @@ from upgrade_load import Load, connect, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CONFIGURATION = "/etc/holdfast/holdfastd.yaml"
-# What the previous release rejects. The first continues the configuration's last section, `durability`.
-NEW_SETTINGS = ("  exactlyOnce: true\n", "failover:\n  slowReads: fail\n", "pool:\n  blockingPerWorker: 100\n")
+# What the previous release rejects.
+NEW_SETTINGS = ("sessionLeaseMilliseconds: 5000", "avoidSlowNodes: true", "spreadMasters: true")
 
 
 def start_sentinel():
@@ -78,7 +78,7 @@ def downgrade_under_load():
     file = Path(CONFIGURATION)
     configuration, new_pid = file.read_text("ascii"), main_pid()
     for setting in NEW_SETTINGS:
-        file.write_text(configuration + setting, "ascii")
+        file.write_text(f"{configuration}failover:\n  {setting}\n", "ascii")
         expect(follow(check), 78)
     file.write_text(configuration, "ascii")
     expect(follow(check), 0)

@@ -12,11 +12,12 @@ import resp
 from debian_changes import STEPS
 from debian_host import HERE, PACKAGES, Host
 from debian_lab import SERVER_HOSTS, DebianLab, check
+from debian_release import upgrade_holdfast
 from debian_runbooks import RUNBOOKS
 from pages import CHANGES, WALKTHROUGH
 
 LIVES = {"plain": "reboot cold-start remove upgrade restore rebuild disorder",
-         "tls": "blind rotate renew replace patch expire", "1.1": "settings rotate add-tls"}
+         "tls": "blind rotate renew replace patch expire", "1.1": "settings rotate add-tls", "previous": "release"}
 
 
 def check_refusals(app: Host, server: str) -> None:
@@ -34,7 +35,10 @@ def check_refusals(app: Host, server: str) -> None:
 
 
 def install(lab: DebianLab, start: str, topology: str) -> None:
-    shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), lab.app.path("/srv/deploy"))
+    if start == "previous":
+        shutil.copy(os.environ["OLD_PACKAGE"], lab.app.path("/srv/deploy/holdfast_previous.deb"))
+    else:
+        shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), lab.app.path("/srv/deploy"))
     generate = WALKTHROUGH.generate_cluster if lab.is_cluster else WALKTHROUGH.generate_sentinel
     command, packages = generate.splitlines()
     if start == "tls":
@@ -66,7 +70,7 @@ def reboot(lab: DebianLab) -> None:
 
 def main(topology: str) -> None:
     children.exit_on_signals()
-    steps = {"reboot": reboot, **RUNBOOKS, **STEPS}
+    steps = {"reboot": reboot, "release": upgrade_holdfast, **RUNBOOKS, **STEPS}
     start = os.environ.get("START", "plain")
     names = os.environ.get("RUNBOOKS", LIVES.get(start, "")).split()
     if topology not in ("sentinel", "cluster") or start not in LIVES or not set(names) <= set(steps):
