@@ -95,6 +95,8 @@ jobs:
     needs: [packages, image]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
+    permissions:
+      contents: write
     steps:
       - uses: actions/checkout@v4
         with:
@@ -112,3 +114,18 @@ jobs:
           path: .build/package/
           include-hidden-files: true
           if-no-files-found: error
+          overwrite: true
+      # A new release stays a draft until all files are attached. The job can be run again after a failure.
+      - name: Attach the files to the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          tag=$GITHUB_REF_NAME
+          tree=$GITHUB_SERVER_URL/$GH_REPO/blob/$tag
+          if ! gh release view "$tag" >/dev/null; then
+            gh release create "$tag" --draft --verify-tag --title "Holdfast ${tag#v}" --notes \
+              "See the [changelog]($tree/.github/CHANGELOG.md) and the [upgrade steps]($tree/Sources/Documentation/upgrading.md)."
+          fi
+          gh release upload "$tag" --clobber .build/package/*
+          gh release edit "$tag" --draft=false
