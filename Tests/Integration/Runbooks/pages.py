@@ -24,7 +24,7 @@ CHANGES = _blocks("changes.md", "deploy resize replace rotate renew add_tls")
 COLD_START = _blocks("cold-start.md", "check show_reason override")
 NODES = _blocks("nodes.md", """
     stop_new_host start_new_host reset_sentinel check_sentinel list_nodes forget_node add_node promote replace_seed
-    check_health restart_node switch_master switch_shard restart_sentinel check_replica""")
+    check_health wait_redundant restart_node switch_master switch_shard restart_sentinel check_replica""")
 PATCHING = _blocks("patching.md", "settle_sentinel settle_cluster patch list_outdated")
 UPGRADING = _blocks("../upgrading.md", "packages servers daemon_settings guard_settings restart")
 WALKTHROUGH = _blocks("walkthrough.md", "prepare generate_sentinel generate_cluster install check reboot settle")

@@ -21,6 +21,7 @@ def follow(lab, install):
         lab.on_node(node, NODES.restart_node)
         lab.wait_until_replicating(node)
 
+    lab.terminal.run(NODES.wait_redundant, lab.app_host)
     for index, shard in enumerate(lab.shards):
         master = lab.master(index)
         for node in shard:
@@ -34,6 +35,7 @@ def follow(lab, install):
         install(sentinel)
         lab.on_sentinel(sentinel, NODES.restart_sentinel)
         lab.terminal.repeat("sudo holdfast status", lab.app_host, lambda status: "3 of 3 reachable" in status)
+    lab.terminal.run(NODES.wait_redundant, lab.app_host)
     lab.wait_until_healthy()
 
 
