@@ -53,3 +53,12 @@ optimized_build() {
   "${release_build[@]:?}" --package-path "$project" --scratch-path "$directory" -debug-info-format none \
     "${header_flags[@]}" "$@"
 }
+
+# Sets $package_build to the command that builds into .build/release. The packages and the image strip debug
+# information, so it generates none.
+select_package_build() {
+  local header_flags
+  precompile_headers "$project/.build/release-headers" -O2
+  # shellcheck disable=SC2034
+  package_build=("${release_build[@]}" -debug-info-format none "${header_flags[@]}")
+}
