@@ -21,6 +21,10 @@ import Testing
 
   @Test func logoutAllAppliesImmediatelyAndCleansUpLater() async throws {
     try await withMany { runner, ids in
+      // Scripts that Redis has not cached yet would cost extra calls.
+      _ = try runner.create("other", "USER", "v")
+      try runner.run("STATS", "USER", "v")
+      try runner.run("LOGOUTALL", "v")
       let kept = ids[Self.count / 2]
       let reply = try runner.run([bytes("LOGOUTALL"), bytes("u"), bytes("EXCEPT"), kept])
       #expect(reply["count"] == .integer(Int64(Self.count - 1)))
