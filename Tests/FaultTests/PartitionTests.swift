@@ -98,7 +98,8 @@ struct PartitionTests {
     let arguments = setting("failover.waitMilliseconds=60000")
     try await withLab(options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
-      let (cut, healed, served) = (RecordedTime(), RecordedTime(), RecordedTime())
+      let (cut, refused) = (RecordedTime(), RecordedTime())
+      let (healed, served) = (RecordedTime(), RecordedTime())
       let history = try await Load.on(daemon) { load in
         lab.partition([old, lab.sentinels[0]], clients: .side)
         cut.mark()
@@ -106,6 +107,7 @@ struct PartitionTests {
         try await eventually("NOREPLICAS at the old master") {
           try await old.query(["SET", "probe", "x"]).errorWord == "NOREPLICAS"
         }
+        refused.mark()
         try await client.send(["SET", "waits", "v"])
         let promoted = try await eventually("a promotion on the other side") {
           let node = try await lab.master(by: lab.sentinels[1])
@@ -126,8 +128,9 @@ struct PartitionTests {
         try await lab.waitUntilAgreed()
       }
       history.expectWork()
-      // Redis counts a replica for `min-replicas-max-lag` whole seconds after its last word.
-      let counted = cut.time - RecordedTime.replicationLag...cut.time + .milliseconds(3500)
+      // Redis recounts its replicas once a second and in whole seconds, so it refuses writes after
+      // up to four seconds. The last acknowledgements may still be on their way then.
+      let counted = cut.time - RecordedTime.replicationLag...refused.time + .milliseconds(500)
       // A replica's words that were under way when the network was cut come with its end, and count
       // again.
       let late = healed.time...served.time
