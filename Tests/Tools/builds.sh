@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# The Swift builds of the demo, the tests and the benchmarks. Sourced by lib.sh. Each function takes the options of
-# `swift build`. Building the same directory with other flags would recompile everything.
+# The Swift builds of the demo, the tests, the benchmarks and the packages. Sourced by lib.sh. A function that builds
+# takes the options of `swift build`. Building the same directory with other flags would recompile everything.
 
 # precompile_headers DIRECTORY LEVEL: sets $header_flags to the options that use a precompiled C++ library.
 # The two copies of BoringSSL have over 500 files, and each spends half its compile time on these headers.

@@ -7,8 +7,8 @@ extension Trait where Self == ConditionTrait {
 
   package static var longTier: Self { .runs(in: "long tier", if: TestRun.isLong) }
 
-  /// For a test with deadlines on the real clock. Plain `swift test` starts every test at once, and
-  /// a suspended test can then wait minutes for a thread.
+  /// For a test with deadlines on the real clock. Plain `swift test` runs all tests concurrently,
+  /// so a suspended test can wait minutes for a thread.
   package static var realTime: Self {
     .enabled(if: TestRun.isScheduled, "has deadlines that other tests would break: use Tests/run")
   }
