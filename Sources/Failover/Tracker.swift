@@ -100,11 +100,10 @@ public struct TrackerStatus: Sendable, Equatable {
     public var isStranger: Bool
     /// See ``VoteOnlySentinel``.
     package var restriction = QuorumRestriction.lifted
-    /// The names under which the other sentinels know its host.
-    var announcedHosts: Set<String> = []
+    /// The known names of its host.
+    var hosts: Set<String>
 
-    package var isVoteOnly: Bool { restriction != .lifted }
-    package var hosts: Set<String> { announcedHosts.union([address.host]) }
+    var isVoteOnly: Bool { restriction.isVoteOnly }
 
     /// What a sentinel thinks of a master.
     public enum Opinion: String, Sendable, Equatable {
@@ -128,6 +127,7 @@ public struct TrackerStatus: Sendable, Equatable {
       configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil,
       isHeard: Bool = false, isForgotten: Bool = false, isStranger: Bool = false
     ) {
+      hosts = [address.host]
       self.isStranger = isStranger
       self.isHeard = isHeard
       self.isForgotten = isForgotten

@@ -13,7 +13,7 @@ struct VoteOnlySentinelTests {
     }
     var daemons = Array(repeating: VoteOnlySentinel(), count: 4)
     var now: Int64 = 0
-    var restricted: [Int] { sentinels.indices.filter { sentinels[$0].isVoteOnly } }
+    var restricted: [Int] { sentinels.indices.filter { sentinels[$0].restriction.isVoteOnly } }
 
     /// Each daemon blames one host or none. All decide before any of them acts.
     mutating func run(blaming hosts: [Int?], seconds: Int) {

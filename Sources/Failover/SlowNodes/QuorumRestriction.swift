@@ -8,17 +8,22 @@ package enum QuorumRestriction: Int, Sendable {
   /// It still only votes, until every daemon has stopped skipping that replica.
   case ending = 2000
 
+  /// The longest time from reading a sentinel's quorum to having changed it.
+  package static let changeMillisecondsMax: Int64 = 4000
+
   /// The raw value is added to the configured quorum, so that any daemon can restore that.
   package init(quorum: Int) {
     self = Self(rawValue: (max(quorum, 1) - 1) / 1000 * 1000) ?? .lifted
   }
+
+  package var isVoteOnly: Bool { self != .lifted }
 }
 
 /// How long one daemon may rely on a sentinel's restriction, which another daemon can end.
 struct RestrictionLease {
   private static let durationMilliseconds: Int64 = 15_000
-  /// Allows for a daemon's next tick, and for a `SENTINEL SET` in flight.
-  private static let marginMilliseconds: Int64 = 5000
+  /// Allows for a change in flight, and for a daemon's next tick.
+  private static let marginMilliseconds = QuorumRestriction.changeMillisecondsMax + 1000
   /// How long a restriction must have been ending for all leases to have expired.
   static let endingMilliseconds = durationMilliseconds + marginMilliseconds
 

@@ -102,10 +102,26 @@ extension TrackerInput {
     return isSafe ? speeds.avoided : []
   }
 
-  /// Whether some host's writes may not have waited for this replica. A restricted sentinel shows
-  /// that even to a host that has not noticed the replica's delays.
   func mayBeAvoided(_ replica: NodeAddress) -> Bool {
-    speeds.possiblyAvoided.contains(replica)
-      || sentinels.records(on: replica.host).contains(where: \.isVoteOnly)
+    let hosts = sentinels.own.filter(\.isVoteOnly).flatMap(sentinels.hosts)
+    return speeds.avoidedByAnyDaemon(replicas: [replica], voteOnlyHosts: hosts).contains(replica)
+  }
+}
+
+extension TrackerStatus {
+  package func avoidedByAnyDaemon(given speeds: NodeSpeeds) -> Set<NodeAddress> {
+    speeds.avoidedByAnyDaemon(
+      replicas: replicas.map(\.address),
+      voteOnlyHosts: sentinels.filter(\.isVoteOnly).flatMap(\.hosts))
+  }
+}
+
+extension NodeSpeeds {
+  /// The nodes that some daemon's writes may not have waited for. A restricted sentinel shows that
+  /// even to a daemon that has not noticed the delays of the replica on its host.
+  fileprivate func avoidedByAnyDaemon(replicas: [NodeAddress], voteOnlyHosts: [String])
+    -> Set<NodeAddress>
+  {
+    possiblyAvoided.union(replicas.filter { voteOnlyHosts.contains($0.host) })
   }
 }

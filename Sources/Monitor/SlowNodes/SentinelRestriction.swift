@@ -39,18 +39,20 @@ extension TopologyMonitor {
     _ sentinel: NodeAddress, from old: QuorumRestriction, to new: QuorumRestriction,
     masterName: String
   ) async throws(ConnectionError) {
-    let (link, timeout) = (try await sentinelLinks.open(sentinel), ServerLinks.replyMilliseconds)
+    let link = try await sentinelLinks.open(sentinel)
+    // The read and the write each get half of the time.
+    let limit = QuorumRestriction.changeMillisecondsMax / 2
     let askedAt = Self.nowMilliseconds
     let fields = try await link.ask(
-      [["SENTINEL", "MASTER", masterName]], timeoutMilliseconds: timeout)
+      [["SENTINEL", "MASTER", masterName]], timeoutMilliseconds: ServerLinks.replyMilliseconds)
     guard let record = fields.first.flatMap({ MasterRecord($0) }) else { return }
     // A change that is late, as after a stall, could overwrite another daemon's.
-    if record.restriction == old, Self.nowMilliseconds - askedAt <= 2 * timeout {
+    if record.restriction == old, Self.nowMilliseconds - askedAt <= limit {
       let quorum = record.quorum + new.rawValue
       let replies = try await link.ask(
-        [["SENTINEL", "SET", masterName, "quorum", "\(quorum)"]], timeoutMilliseconds: 2 * timeout)
+        [["SENTINEL", "SET", masterName, "quorum", "\(quorum)"]], timeoutMilliseconds: limit)
       if case .error? = replies.first { return }
-      if old == .lifted || new == .lifted { configuration.onVoteOnly(sentinel, new != .lifted) }
+      if old.isVoteOnly != new.isVoteOnly { configuration.onVoteOnly(sentinel, new.isVoteOnly) }
     }
     report(LinkReport(generation: 0, request: .replicas))
   }

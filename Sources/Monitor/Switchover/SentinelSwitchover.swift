@@ -52,9 +52,7 @@ extension TopologyMonitor {
     var handover = try await SentinelHandover(site, purpose: purpose)
     handover.facts.areWritesReplicated = configuration.areWritesReplicated()
     if configuration.avoidsSlowNodes {
-      let restricted: [String] = status.sentinels.filter(\.isVoteOnly).flatMap(\.hosts)
-      handover.facts.exemptNodes = nodeSpeeds.possiblyAvoided.union(
-        status.replicas.map(\.address).filter { restricted.contains($0.host) })
+      handover.facts.exemptNodes = status.avoidedByAnyDaemon(given: nodeSpeeds)
     }
     let mayOmitReplica = configuration.avoidsSlowNodes && configuration.areWritesReplicated()
     handover.pausesFirst =

@@ -59,7 +59,7 @@ struct SentinelRecord {
     (self.address, self.isSeed, self.listedAt) = (address, isSeed, listedAt)
   }
 
-  var isVoteOnly: Bool { restrictionLease.restriction != .lifted }
+  var isVoteOnly: Bool { restrictionLease.restriction.isVoteOnly }
   var wasTried: Bool { isReachable || failure != nil }
 
   /// Whether polls and announcements come from the same sentinel, as far as is known.

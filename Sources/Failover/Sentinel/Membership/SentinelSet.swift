@@ -54,13 +54,13 @@ struct SentinelSet {
     return reachableIDs.union(listedPeers.map(\.id))
   }
 
-  /// The names under which the others know a sentinel's host. A seed may use another.
-  func announcedHosts(of record: SentinelRecord) -> Set<String> {
-    Set(listedPeers.filter { $0.id == record.id }.map(\.address.host))
+  /// The names of a sentinel's host. A seed may use another name than the other sentinels do.
+  func hosts(of record: SentinelRecord) -> Set<String> {
+    Set(listedPeers.filter { $0.id == record.id }.map(\.address.host) + [record.address.host])
   }
 
   func records(on host: String) -> [SentinelRecord] {
-    own.filter { $0.address.host == host || announcedHosts(of: $0).contains(host) }
+    own.filter { hosts(of: $0).contains(host) }
   }
 
   /// The sentinels that this host or a reachable sentinel considers alive.

@@ -144,7 +144,7 @@ extension TrackerStatus {
       isMaintained: input.nodes.isAnyInMaintenance)
     for (index, record) in set.records.enumerated() {
       sentinels[index].restriction = record.restrictionLease.restriction
-      sentinels[index].announcedHosts = set.announcedHosts(of: record)
+      sentinels[index].hosts = set.hosts(of: record)
     }
     areReplicasKnown = lists.ofMaster != nil
     sentinelsNeeded = set.neededCount(votes)
