@@ -129,7 +129,10 @@ struct PartitionTests {
       }
       history.expectWork()
       // Redis recounts its replicas once a second and in whole seconds, so it refuses writes after
-      // up to four seconds. The last acknowledgements may still be on their way then.
+      // up to four seconds.
+      let delay = refused.time - cut.time
+      expectInTime(delay < .seconds(5), "Redis accepted writes for \(delay) without replicas")
+      // The last acknowledgements may still be on their way then.
       let counted = cut.time - RecordedTime.replicationLag...refused.time + .milliseconds(500)
       // A replica's words that were under way when the network was cut come with its end, and count
       // again.
