@@ -121,7 +121,7 @@ struct DirectoryUpdateTests {
     }
   }
 
-  @Test func givesEachHostOnlyItsOwnKey() throws {
+  @Test(.needsOpenSSL) func givesEachHostOnlyItsOwnKey() throws {
     let fixture = try GeneratedFixture(usesTLS: true)
     let before = fixture.files
     try fixture.update { $0.renewsCertificates = true }
@@ -134,7 +134,7 @@ struct DirectoryUpdateTests {
     #expect(settings.redis.tls.enabled && settings.sentinel.tls.enabled)
   }
 
-  @Test func checksOperatorsCertificates() throws {
+  @Test(.needsOpenSSL) func checksOperatorsCertificates() throws {
     let (issuer, fixture) = (try GeneratedFixture(usesTLS: true), try GeneratedFixture())
     try fixture.update { $0.certificates = "\(issuer.path)/tls" }
     let before = fixture.files
@@ -149,5 +149,14 @@ struct DirectoryUpdateTests {
       }
     }
     #expect(fixture.files == before)
+  }
+}
+
+extension Trait where Self == ConditionTrait {
+  /// `Tests/run` installs `openssl`, so there its absence is a failure.
+  fileprivate static var needsOpenSSL: Self {
+    .enabled(
+      if: TestRun.isScheduled || (try? Subprocess.run(["openssl", "version"]))?.status == 0,
+      "needs openssl: install it, or use Tests/run")
   }
 }
