@@ -13,7 +13,7 @@ struct FailoverWaitTests {
     meter.endFailover(nowMilliseconds: 1_000)
     for time in [start, start + 1_900] { _ = meter.refused("NOREPLICAS", atMilliseconds: time) }
     meter.nowMicroseconds = (start + 2_000) * 1000
-    meter.waited(milliseconds: 2_000, for: .master)
+    meter.waited(.init(client: .nobody, position: 0), milliseconds: 2_000, for: .master)
     #expect(meter.failover.longestMilliseconds == reported)
   }
 

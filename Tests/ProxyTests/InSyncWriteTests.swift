@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ProxyTestKit
+import TestSupport
 import Testing
 
 @testable import Failover
@@ -64,6 +65,27 @@ import Testing
     shard.acknowledging = [1, 2]
     #expect(shard.run(for: 200) == ["+OK"])
     #expect((1080...1300).contains(shard.rig.worker.statistics.longestWaitMilliseconds))
+  }
+
+  @Test(arguments: TestRun.seeds([1, 2, 3, 4, 5, 6]))
+  func aFailoverCountsEachWaitingWriteOnce(seed: UInt64) {
+    var random = SeededGenerator(seed: seed)
+    let shard = InSyncShard(replicas: [1, 2])
+    let count = Int.random(in: 1...5, using: &random)
+    shard.rig.upstream.meter.noteUnrest()
+    let before = shard.rig.upstream.meter.failover.waited
+    shard.acknowledging = [1]
+    shard.redis.server.isHoldingReplies = true
+    for index in 0..<count { shard.rig.push(shard.client, "SET key\(index) 1") }
+    #expect(shard.run(for: .random(in: 100...400, using: &random)).isEmpty)
+    shard.redis.server.isHoldingReplies = false
+    for _ in 0..<Int.random(in: 1...2, using: &random) {
+      shard.rig.cut(shard.redis.server)
+      #expect(shard.run(for: .random(in: 400...700, using: &random)).isEmpty)
+    }
+    shard.acknowledging = [1, 2]
+    #expect(shard.run(for: 200) == Array(repeating: "+OK", count: count))
+    #expect(shard.rig.upstream.meter.failover.waited - before == count)
   }
 
   @Test func aTransactionThatRedisHasRejectedDoesNotWaitAgainAtExec() {

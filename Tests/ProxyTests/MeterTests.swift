@@ -14,9 +14,23 @@ import Testing
     return meter
   }
 
+  private func request(_ position: UInt64) -> UpstreamMeter.Request {
+    .init(client: .nobody, position: position)
+  }
+
+  @Test func requestKeepsOneWaitWhenItsFailoverIsDetected() {
+    var meter = meter({ $0.waited(request(0), milliseconds: 49, for: .master) }, at: 1_000)
+    meter.noteCalm(isQuiet: true, nowMilliseconds: 2_100)
+    meter.waited(request(1), milliseconds: 10, for: .master)
+    #expect(meter.beginFailover(nowMilliseconds: 2_200)?.waits == [49])
+    #expect(meter.news()?.waits == [10])
+    meter.waited(request(1), milliseconds: 300, for: .fence, total: 310)
+    #expect(meter.news()?.waits == [310])
+  }
+
   /// Where nothing happens time is looked at every two seconds only.
   @Test func failoverExcludesMuchEarlierWaits() {
-    var meter = meter({ $0.waited(milliseconds: 49, for: .master) }, at: 1_000)
+    var meter = meter({ $0.waited(request(0), milliseconds: 49, for: .master) }, at: 1_000)
     meter.noteCalm(isQuiet: true, nowMilliseconds: 2_100)
     #expect(meter.beginFailover(nowMilliseconds: 2_100)?.waited == 1, "told with the former one")
     #expect(meter.failover.total == 0)
@@ -34,7 +48,7 @@ import Testing
     var meter = meter({ _ = $0.beginFailover(nowMilliseconds: 1_000) }, at: 1_000)
     meter.noteCalm(isQuiet: false, nowMilliseconds: 1_400)
     meter.nowMicroseconds = 1_500_000
-    meter.waited(milliseconds: 500, for: .master)
+    meter.waited(request(0), milliseconds: 500, for: .master)
     meter.endFailover(nowMilliseconds: 1_500)
     meter.noteCalm(isQuiet: true, nowMilliseconds: 1_520)
     #expect(meter.beginFailover(nowMilliseconds: 1_800)?.waited == 1)
@@ -48,7 +62,7 @@ import Testing
     #expect(meter.news()?.uncertain == 1)
     meter.noteCalm(isQuiet: false, nowMilliseconds: 1_400)
     meter.nowMicroseconds = 1_500_000
-    meter.waited(milliseconds: 300, for: .master)
+    meter.waited(request(0), milliseconds: 300, for: .master)
     // The first look for a while comes with the second failover.
     meter.noteCalm(isQuiet: true, nowMilliseconds: 2_700)
     let first = meter.beginFailover(nowMilliseconds: 2_700)

@@ -250,7 +250,9 @@ final class ClusterRouter: WorkerComponent {
     keep(-request.keptBytes, for: client, state)
     if let target = request.awaitedTarget {
       let began = request.deadlineMilliseconds - configuration.waitMilliseconds
-      upstream(map.shard(of: target) ?? 0).meter.waited(milliseconds: now - began, for: .master)
+      upstream(map.shard(of: target) ?? 0).meter.waited(
+        .init(client: client.id, position: request.position), milliseconds: now - began,
+        for: .master)
     }
     switch request.receiver {
     case .client(_, isSilent: true, _): complete(request.position, with: [], client, state)

@@ -26,6 +26,8 @@ public struct FailoverFigures: Sendable, Equatable {
   /// Stamped writes in doubt that were retried or kept, and those that stayed uncertain.
   var resolved = 0
   var unresolved = 0
+  /// How often a request that was already counted waited again.
+  private var extendedWaits = 0
   /// Writes acknowledged by a provisional generation that was abandoned.
   public internal(set) var possiblyLost = ProvisionalWrites()
 
@@ -35,13 +37,21 @@ public struct FailoverFigures: Sendable, Equatable {
   /// The sum of all counts, which increases with each event.
   var total: Int {
     waited + resent + uncertain + noMaster + overloaded + unreplicated + closedBlocked
-      + possiblyLost.count + resolved + unresolved
+      + possiblyLost.count + resolved + unresolved + extendedWaits
   }
 
   mutating func addWait(_ milliseconds: Int64) {
     waited += 1
     longestMilliseconds = max(longestMilliseconds, milliseconds)
     if waits.count < Self.waitsMax { waits.append(Int32(clamping: milliseconds)) }
+  }
+
+  /// Raises an element of ``waits`` to the whole time that its request has now waited.
+  mutating func extendWait(at index: Int, to milliseconds: Int64) {
+    guard waits.indices.contains(index), milliseconds > waits[index] else { return }
+    extendedWaits += 1
+    longestMilliseconds = max(longestMilliseconds, milliseconds)
+    waits[index] = Int32(clamping: milliseconds)
   }
 
   mutating func add(_ writes: ProvisionalWrites) { possiblyLost.add(writes) }
@@ -51,6 +61,7 @@ public struct FailoverFigures: Sendable, Equatable {
     var later = self
     later.waits.removeFirst(min(earlier.waits.count, waits.count))
     later.waited -= earlier.waited
+    later.extendedWaits -= earlier.extendedWaits
     later.longestMilliseconds = later.waits.max().map { Int64($0) } ?? 0
     later.resent -= earlier.resent
     later.uncertain -= earlier.uncertain

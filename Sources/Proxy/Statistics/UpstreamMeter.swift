@@ -3,6 +3,12 @@ import Failover
 
 /// Counts what one upstream's faults do to requests: since the start, and in the current failover.
 struct UpstreamMeter {
+  /// Identifies a request across its waits: for a master, for a retry and for replicas.
+  struct Request: Hashable {
+    let client: ClientID
+    let position: UInt64
+  }
+
   private(set) var counts = WorkerStatistics()
   var nowMicroseconds: Int64 = 0
   /// When the master last became unusable.
@@ -11,6 +17,8 @@ struct UpstreamMeter {
   private(set) var failover = FailoverFigures() {
     didSet { unquietMilliseconds = nowMicroseconds / 1000 }
   }
+  /// Each request's index in the waits of ``failover``, which bound its size.
+  private var waitIndexes: [Request: Int] = [:]
   /// ``FailoverFigures/total`` when ``news()`` last gave the statistics.
   private var reportedTotal = 0
   /// ``failover`` as of the last quiet period. Later events may belong to the next failover.
@@ -34,13 +42,27 @@ struct UpstreamMeter {
 
   /// A master that was paused answers on the same connection, so those commands have waited too.
   /// Blocking commands wait in any case.
-  @inline(__always) mutating func answered(_ due: DueReply) {
+  @inline(__always) mutating func answered(_ due: DueReply, count: UInt32 = 1) {
     guard due.sentMicroseconds < masterLostMicroseconds, due.tries == 0, let kind = due.traffic,
       kind != .pinned
     else { return }
     let milliseconds = (nowMicroseconds - due.sentMicroseconds) / 1000
     counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, milliseconds)
+    for position in due.position..<due.position + UInt64(count) {
+      addWait(milliseconds, of: Request(client: due.client, position: position))
+    }
+  }
+
+  /// A failover counts each request once, with its longest wait.
+  private mutating func addWait(_ milliseconds: Int64, of request: Request) {
+    if let index = waitIndexes[request] {
+      failover.extendWait(at: index, to: milliseconds)
+      quiet.extendWait(at: index, to: milliseconds)
+      return
+    }
+    let index = failover.waits.count
     failover.addWait(milliseconds)
+    if failover.waits.count > index { waitIndexes[request] = index }
   }
 
   // MARK: Connections to Redis
@@ -128,13 +150,15 @@ struct UpstreamMeter {
   }
 
   /// - Parameter total: The request's whole wait, if it may have waited for another reason first.
-  mutating func waited(milliseconds: Int64, for reason: WaitTimes.Reason, total: Int64? = nil) {
+  mutating func waited(
+    _ request: Request, milliseconds: Int64, for reason: WaitTimes.Reason, total: Int64? = nil
+  ) {
     counts.waits.add(milliseconds, reason)
     let whole = max(milliseconds, total ?? 0)
     counts.longestWaitMilliseconds = max(counts.longestWaitMilliseconds, whole)
     // The first client of a database waits for a link even without a failover.
     guard isPartOfFailover(waitSince: nowMicroseconds / 1000 - whole) else { return }
-    failover.addWait(whole)
+    addWait(whole, of: request)
   }
 
   /// A failover also causes the waits of writes that the new master rejects from the start, as it
@@ -146,7 +170,7 @@ struct UpstreamMeter {
       && trouble.sinceMilliseconds - endedMilliseconds <= MasterTrouble.pauseMilliseconds
   }
 
-  /// Adds the writes that a abandoned generation had acknowledged.
+  /// Adds the writes that an abandoned generation had acknowledged.
   mutating func lost(_ writes: ProvisionalWrites) { failover.add(writes) }
 
   // MARK: Time
@@ -196,6 +220,8 @@ struct UpstreamMeter {
     failover.possiblyLost = all.possiblyLost
     let last = news()
     failover = all.without(quiet)
+    let removed = quiet.waits.count
+    waitIndexes = waitIndexes.compactMapValues { $0 >= removed ? $0 - removed : nil }
     quiet = FailoverFigures()
     unquietMilliseconds = now
     isEnding = false

@@ -329,6 +329,10 @@ extension Upstream {
     // The write may have waited for this master first. A blocking command chose its own wait.
     let total =
       item.due.traffic == .pinned ? nil : context.timeWaited(by: client, item.due.position)
-    for _ in 0..<item.count { meter.waited(milliseconds: waited, for: .fence, total: total) }
+    for position in item.due.position..<item.due.position + UInt64(item.count) {
+      meter.waited(
+        .init(client: client.id, position: position), milliseconds: waited, for: .fence,
+        total: total)
+    }
   }
 }

@@ -123,7 +123,7 @@ extension Worker {
     guard let due = link.queue.takeReply(count: count) else { return nil }
     link.failureCount = 0
     context.meter.answered(due, isError: false, count: count)
-    for _ in 0..<count { upstream.meter.answered(due) }
+    upstream.meter.answered(due, count: count)
     context.budget.refund(client, due.releasedBytes, count: Int(count))
     context.answer(
       client, due.position, UnsafeRawBufferPointer(rebasing: bytes[start..<end]), count: count)
@@ -146,7 +146,7 @@ extension Worker {
       let due = link.queue.takeReply(count: entry.count)
     else { return nil }
     link.failureCount = 0
-    for _ in 0..<entry.count { upstream.meter.answered(due) }
+    upstream.meter.answered(due, count: entry.count)
     context.budget.refund(client, due.releasedBytes, count: Int(entry.count))
     let item = upstream.heldWrite(
       due, upstream.replyFacts(.write, client.durability), commands, batch.replies, on: link)

@@ -159,7 +159,7 @@ extension Worker {
     if due.tries > 0, due.kind != .driverLock, let client = clients[due.client],
       client.deadline.milliseconds > 0
     {
-      context.noteWait(client)
+      context.noteWait(client, position: due.position)
     }
     settle(link, upstream, due, reply, write: write)
     if let driver { locks.reportDriverLock(due, driver, reply) }

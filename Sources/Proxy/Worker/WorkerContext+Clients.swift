@@ -114,10 +114,12 @@ extension WorkerContext {
     waiting.end(client)
   }
 
-  func noteWait(_ client: Client) {
+  /// Records the wait of the command at `position`, by default the one that blocks the client.
+  func noteWait(_ client: Client, position: UInt64? = nil) {
     let reason: WaitTimes.Reason =
       client.block == .fence ? .fence : client.block == .dedicatedLink ? .connection : .master
     client.upstream.meter.waited(
+      .init(client: client.id, position: position ?? client.order.issued),
       milliseconds: now - (client.deadline.milliseconds - configuration.waitMilliseconds),
       for: reason)
   }

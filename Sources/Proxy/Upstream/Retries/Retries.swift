@@ -107,6 +107,7 @@ struct Retries: UpstreamComponent {
   func recordWait(_ command: DeferredCommand) {
     guard isCounted(command) else { return }
     upstream.meter.waited(
+      .init(client: command.due.client, position: command.due.position),
       milliseconds: now - (command.deadlineMilliseconds - configuration.waitMilliseconds),
       for: .master)
   }
