@@ -15,10 +15,11 @@ struct GeneratedFixture {
   let folder: TestDirectory
   var path: String { "\(folder.path)/out" }
 
-  init(isCluster: Bool = false, isLegacy: Bool = false, usesTLS: Bool = false) throws {
+  /// - Parameter release: The release that wrote the directory; nil for this build.
+  init(isCluster: Bool = false, release: String? = nil, usesTLS: Bool = false) throws {
     folder = try TestDirectory()
-    if isLegacy {
-      let name = "1.1.0-\(isCluster ? "cluster" : "sentinel").tar.gz"
+    if let release {
+      let name = "\(release)-\(isCluster ? "cluster" : "sentinel").tar.gz"
       let archive = Project.path("Tests/Integration/Compatibility/Fixtures/generated/\(name)")
       mkdir(path, 0o700)
       try Self.programs.require(["tar", "-xzf", archive, "-C", path])
@@ -52,9 +53,11 @@ struct GeneratedFixture {
 
 /// `holdfast generate` on an existing directory.
 struct DirectoryUpdateTests {
-  @Test(arguments: [false, true], [false, true])
-  func keepsSecretsAndEdits(isCluster: Bool, isLegacy: Bool) throws {
-    let fixture = try GeneratedFixture(isCluster: isCluster, isLegacy: isLegacy)
+  static let releases = [nil, "1.1.0", "1.2.0"]
+
+  @Test(arguments: [false, true], releases)
+  func keepsSecretsAndEdits(isCluster: Bool, release: String?) throws {
+    let fixture = try GeneratedFixture(isCluster: isCluster, release: release)
     let node = "/10.0.0.2" + Server.node(port: 6379, isCluster: isCluster).path
     try fixture.folder.write("out\(node)", fixture.folder.read("out\(node)") + "hz 20\n")
     let before = fixture.files
@@ -69,8 +72,8 @@ struct DirectoryUpdateTests {
     }
   }
 
-  @Test(arguments: [false, true]) func rotatesEveryPassword(isLegacy: Bool) throws {
-    let fixture = try GeneratedFixture(isLegacy: isLegacy)
+  @Test(arguments: releases) func rotatesEveryPassword(release: String?) throws {
+    let fixture = try GeneratedFixture(release: release)
     let admin = fixture.files["/admin.password"]
     try fixture.update { $0.rotatesPasswords = true }
     let manifest = try fixture.manifest()
@@ -106,7 +109,7 @@ struct DirectoryUpdateTests {
 
   @Test(arguments: ["10.0.0.9=10.0.0.5", "10.0.0.1=10.0.0.2", "10.0.0.1", "10.0.0.1=127.0.0.1"])
   func wrongReplacementChangesNothing(text: String) throws {
-    let fixture = try GeneratedFixture(isLegacy: true)
+    let fixture = try GeneratedFixture(release: "1.1.0")
     let before = fixture.files
     #expect(throws: SetupError.self) { try fixture.update { try $0.setReplacement(text) } }
     #expect(fixture.files == before)
