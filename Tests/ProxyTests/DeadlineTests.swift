@@ -250,6 +250,19 @@ import Testing
     #expect(replies == ["+OK", "+QUEUED", "[ran]"])
   }
 
+  /// The app has sent no script, so it cannot recover from `NOSCRIPT`.
+  @Test(arguments: ["SESSION.CREATE", "SESSION.DESTROY"], [0, 1_000] as [Int64])
+  func sessionCommandNeverReturnsNoScript(command: String, wait: Int64) {
+    let master = FakeMaster()
+    let rig = Rig.serving(master) { $0.waitMilliseconds = wait }
+    let client = rig.connect()
+    master.scripts = []
+    master.fault = { line, _ in line.hasPrefix("SCRIPT") ? .error("NOPERM no scripts") : nil }
+    rig.push(client, "\(command) \(String(repeating: "a", count: 64))")
+    rig.advance(3_000)
+    #expect(client.replies().map { String($0.prefix(9)) } == ["-NOMASTER"])
+  }
+
   @Test func rejectedScriptLoadCausesNoBusyLoop() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
