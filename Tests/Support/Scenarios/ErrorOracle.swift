@@ -64,7 +64,11 @@ extension ScenarioRun {
     case "NOREPLICAS":
       return settings.minReplicasToWrite > 0 && lacksReplica && (mayGiveUp || isLateRejection)
     case "LOADING": return situation.mayLoseMaster && (mayGiveUp || isLateRejection)
-    case "READONLY": return isDisturbed && isLateRejection
+    case "READONLY":
+      // Without a stamp, only a probe shows that a function did not imitate the error, and the
+      // probe can be lost with its connection. See "Retries" in known-limits.md.
+      let mayLoseProbe = exchange.kind == .function && !settings.isExactlyOnce && mayLoseReplies
+      return isDisturbed && (isLateRejection || mayLoseProbe)
     case "EXECABORT":
       return mayLoseReplies || situation.has(.switchover) || isDisturbed && mayGiveUp
         || settings.minReplicasToWrite > 0 && lacksReplica
@@ -72,7 +76,7 @@ extension ScenarioRun {
     case "LOCKBUSY":
       return exchange.kind == .lock && (lacksReplica || situation.hasDeadNode)
         && hasTimedOut(exchange)
-    case "NOSCRIPT": return !isScriptKnown(exchange)
+    case "NOSCRIPT": return !exchange.kind.isSessionCommand && !isScriptKnown(exchange)
     case AppExchange.closed:
       if exchange.kind == .subscribe { return isDisturbed || !situation.hasMaster }
       // A client that blocks is closed where another would get UNCERTAIN.
