@@ -45,7 +45,9 @@ extension RedisCluster {
             problem = "\(observer.node) considers \(subject.node) down"
           }
         } else if let member = members.first(where: { $0.node === subject.node }) {
-          problem = "\(observer.node) has an outdated view of \(subject.node)"
+          problem =
+            "\(observer.node) has an outdated view of \(subject.node): "
+            + "\(row.map { "\($0)" } ?? "none") instead of \(subject.own)"
           try await introduce(observer.node, to: member)
         }
       }
