@@ -192,6 +192,8 @@ final class TLSClient: ChannelInboundHandler {
       return done.futureResult
     }
     ClientBootstrap(group: loop)
+      // On a busy machine, a burst of connections outlasts the default of ten seconds.
+      .connectTimeout(.minutes(2))
       .channelOption(.autoRead, value: pause == .zero)
       .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 128 << 10))
       .channelInitializer { channel in

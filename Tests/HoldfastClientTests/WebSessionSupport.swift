@@ -14,6 +14,8 @@ enum Backend: CaseIterable {
     try await withClient { client, _ in
       var configuration = client.configuration
       configuration.protocolVersion = self == .resp2 ? .resp2 : .resp3
+      // On a busy machine, many concurrent requests outlast the default.
+      configuration.replyTimeout = .seconds(120)
       let other = HoldfastClient(configuration)
       do {
         try await body(other)
