@@ -129,17 +129,8 @@ extension ScenarioRun {
 
   /// An event may lose nothing, whatever the settings are, so that a control shows its loss.
   func mustSurvive(_ write: AppExchange) -> Bool {
-    guard write.succeeded else { return false }
-    let durability = isUnconfirmedLogin(write) ? .async : scenario.settings.durability
-    return scenario.event != nil || !mayBeLost(write, with: durability)
-  }
-
-  /// Without a write lease, an isolated master's login is delivered when its wait for the replicas
-  /// times out. See "Replies that carry data" in guides/durability.md.
-  private func isUnconfirmedLogin(_ write: AppExchange) -> Bool {
-    write.kind == .login && scenario.settings.hostLossMilliseconds == 0 && hasTimedOut(write)
-      && write.waited >= scenario.settings.durabilityTimeoutMilliseconds
-      && situation(of: write).has(.isolateMaster)
+    write.succeeded
+      && (scenario.event != nil || !mayBeLost(write, with: scenario.settings.durability))
   }
 
   private func mayBeLost(_ write: AppExchange, with durability: Scenario.Settings.Durability)

@@ -64,11 +64,7 @@ extension ScenarioRun {
     case "NOREPLICAS":
       return settings.minReplicasToWrite > 0 && lacksReplica && (mayGiveUp || isLateRejection)
     case "LOADING": return situation.mayLoseMaster && (mayGiveUp || isLateRejection)
-    case "READONLY":
-      // Without a stamp, only a probe shows that a function did not imitate the error, and the
-      // probe can be lost with its connection. See "Retries" in known-limits.md.
-      let mayLoseProbe = exchange.kind == .function && !settings.isExactlyOnce && mayLoseReplies
-      return isDisturbed && (isLateRejection || mayLoseProbe)
+    case "READONLY": return isDisturbed && isLateRejection
     case "EXECABORT":
       return mayLoseReplies || situation.has(.switchover) || isDisturbed && mayGiveUp
         || settings.minReplicasToWrite > 0 && lacksReplica
