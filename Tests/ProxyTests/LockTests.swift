@@ -118,6 +118,18 @@ extension Rig {
     rig.expectNothingHeld()
   }
 
+  @Test(arguments: [0, 1_000] as [Int64]) func callsNeverReturnNoScript(wait: Int64) {
+    let master = SessionCommandTests.master()
+    let rig = Rig.serving(master) { $0.waitMilliseconds = wait }
+    master.fault = { line, _ in line.hasPrefix("SCRIPT") ? .error("NOPERM no scripts") : nil }
+    let call = RedisCall(
+      .script(Script("test", "return 1"), keys: [[1]], arguments: []), replay: .guarded,
+      isWrite: true)
+    rig.worker.run(call, ticket: 1, nowMilliseconds: rig.now)
+    rig.advance(3_000)
+    #expect(rig.callAnswers.map { String($0.1.prefix(9)) } == ["-NOMASTER"])
+  }
+
   @Test func callsEndInTimeWithoutAMaster() {
     let rig = Rig { $0.waitMilliseconds = 500 }
     rig.worker.run(
