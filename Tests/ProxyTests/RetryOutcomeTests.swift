@@ -59,6 +59,38 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  /// A demotion closes connections, and no failover may show an app `READONLY`.
+  @Test(arguments: ["EVAL error 0", "FCALL f 0"], [false, true])
+  func aDemotedMastersScriptIsUncertainIfTheProbeIsLost(_ call: String, _ isWatching: Bool) {
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    if isWatching { rig.send(client, "WATCH w") }
+    master.fault = { line, _ in
+      line == call ? .bytes(Array("-\(FakeConnection.readOnly)\r\n".utf8), isLast: true) : nil
+    }
+    rig.push(client, call)
+    rig.advance(2_000)
+    #expect(codes(client.replies()) == ["-UNCERTAIN"])
+    #expect(master.log.count { $0 == call } == 1)
+    rig.expectNothingHeld()
+  }
+
+  @Test func aScriptOutlastsItsDeadlineUntilTheProbeIsAnswered() {
+    let rig = Rig.serving(master) { $0.waitMilliseconds = 0 }
+    let client = rig.connect()
+    master.fault = { [master] line, _ in
+      if line == "FCALL f 1" { master.isHoldingReplies = true }
+      return line.hasPrefix("FCALL") ? .error(FakeConnection.readOnly) : nil
+    }
+    rig.push(client, "FCALL f 0")
+    rig.advance(200)
+    #expect(client.replies().isEmpty)
+    (master.fault, master.isHoldingReplies) = (nil, false)
+    rig.advance(200)
+    #expect(client.replies().map { $0.hasPrefix("-READONLY") } == [false])
+    rig.expectNothingHeld()
+  }
+
   @Test(arguments: ["ERR failed after a write", noReplicas])
   func aScriptThatFailedMayHaveSupersededARejectedWrite(_ error: String) {
     let rig = Rig.serving(master)

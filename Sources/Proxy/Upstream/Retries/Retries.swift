@@ -207,22 +207,29 @@ struct Retries: UpstreamComponent {
     }
   }
 
-  /// Answers all scripts that wait for a probe with their own errors.
+  /// Answers all scripts whose probes are lost or abandoned. A failover must not show an app
+  /// `READONLY`, on which some clients repeat a command, so that error becomes `UNCERTAIN`.
   func endUnconfirmed(_ link: Link) {
-    endUnconfirmed(link.deferred.take { $0.unconfirmed != nil }, on: link)
+    for script in link.deferred.take(where: { $0.unconfirmed != nil }) {
+      if case .rejected(.readOnly) = script.probe?.claim {
+        upstream.meter.uncertain()
+        endUnconfirmed(script, on: link, with: .error(ErrorReply.uncertain))
+      } else {
+        endUnconfirmed(script, on: link)
+      }
+    }
   }
 
   /// Answers a script with its own error, because its probe has not confirmed it as a rejection.
   func endUnconfirmed(_ link: Link, of client: ClientID, probeNumber: UInt64) {
     let scripts = link.deferred.take(of: client) { $0.unconfirmed?.probeNumber == probeNumber }
-    endUnconfirmed(scripts, on: link)
+    for script in scripts { endUnconfirmed(script, on: link) }
   }
 
-  private func endUnconfirmed(_ scripts: [DeferredCommand], on link: Link) {
-    for script in scripts {
-      endSuperseded(link, byExecuted: script.facts, at: script.due.position)
-      if let error = script.unconfirmed { endRefused(script, error.reply) }
-    }
+  private func endUnconfirmed(_ script: DeferredCommand, on link: Link, with reply: [UInt8]? = nil)
+  {
+    endSuperseded(link, byExecuted: script.facts, at: script.due.position)
+    if let reply = reply ?? script.unconfirmed?.reply { endRefused(script, reply) }
   }
 
   /// Answers `UNCERTAIN` to the commands that a stale connection may still execute, because it
@@ -232,7 +239,10 @@ struct Retries: UpstreamComponent {
   }
 
   func expire(_ link: Link, all: Bool = false) {
+    if all { endUnconfirmed(link) }
     expire(link) { command in
+      // A script that awaits its probe is still in flight, so the command timeout applies.
+      if command.unconfirmed != nil { return false }
       let deadline = command.deadlineMilliseconds
       return all || deadline <= now && (command.isPaused || !upstream.hasGrace(after: deadline))
     }
