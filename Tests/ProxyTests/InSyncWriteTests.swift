@@ -152,6 +152,20 @@ import Testing
     #expect(shard.run(for: 400) == [isCutOff ? "-UNREPLICATED" : "job"])
   }
 
+  /// The wait can end before the sentinels mark an isolated master as down.
+  @Test(arguments: [([], [], false), ([], [1], false), ([1], [], true), ([], [1, 2], true)])
+  func anUnconfirmedLoginFailsIfEveryRunningReplicaLacksIt(
+    acknowledging: [Int], down: [Int], isDelivered: Bool
+  ) {
+    let shard = InSyncShard(replicas: [1, 2])
+    #expect(shard.send("SESSION.CREATE first", for: 300).map(\.first) == ["["])
+    shard.acknowledging = Set(acknowledging)
+    #expect(shard.send("SESSION.CREATE second", for: 2800).isEmpty)
+    shard.report(down: Set(down))
+    let expected = isDelivered ? "[" : "-UNREPLICATED"
+    #expect(shard.run(for: 400).map { $0.hasPrefix(expected) } == [true])
+  }
+
   @Test func aReloadToAsyncReleasesWaitingWrites() {
     let shard = InSyncShard(replicas: [1])
     shard.acknowledging = []

@@ -45,6 +45,11 @@ extension MasterView {
     replicaCount > 0 || roster?.mayHavePromotable ?? (shardReplicas == nil)
   }
 
+  /// Whether the servers consider a promotable replica to be up, even if it has lost its master.
+  package var hasFailoverCandidate: Bool {
+    (roster?.availableCount ?? shardReplicas?.availableCount ?? 0) > 0
+  }
+
   /// Whether a replica is excluded from failovers by its configuration.
   package var hasUnpromotableReplica: Bool {
     roster?.hasUnpromotable ?? shardReplicas?.hasUnpromotable ?? false

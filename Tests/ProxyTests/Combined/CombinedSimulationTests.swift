@@ -48,7 +48,10 @@ import Testing
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func inSync(mode: Scenario.Mode) async {
-    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 24 : 1)), exploring: 500) {
+    // In these, a login's wait ends before the servers notice that its master is isolated.
+    let isolated: [UInt64] = mode == .sentinel ? [68, 97] : [105, 108]
+    let fixed: [UInt64] = Array(1...(TestRun.isFull ? 24 : 1))
+    for seed in TestRun.seeds(fixed, regressions: isolated, exploring: 500) {
       await Task.yield()
       _ = simulate(Scenario(seed: seed, mode: mode, setup: .drawn(usesInSyncSet: true)))
     }

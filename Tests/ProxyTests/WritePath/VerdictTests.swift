@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import Sessions
 import Testing
 
 @testable import Proxy
@@ -44,6 +46,17 @@ import Testing
         #expect(conditions.sendVerdict(effect, policy) == reason.map(SendVerdict.wait) ?? .send)
       }
     }
+  }
+
+  /// The replicas may only be slow, and an error would then lose a renamed or imported session.
+  @Test(arguments: [SessionCommand.Kind.create, .regenerate, .import], [-1, 0])
+  func onlyANewSessionFailsForSilentReplicas(_ kind: SessionCommand.Kind, reachedCount: Int) {
+    var conditions = WriteConditions()
+    conditions.follow(InSyncShard(replicas: [1]).rig.worker.view)
+    let reply = ReplyFacts(
+      content: ReplyContent(of: .of(kind)), generation: conditions.generation, arrived: Instant(0),
+      replicas: .inSync, timeout: 100, progress: .init(reachedCount: reachedCount))
+    #expect(conditions.fallback(for: reply) == (kind == .create ? .unreplicated : .reply))
   }
 
   @Test(arguments: ReplyContent.allCases, [nil, false, true] as [Bool?])

@@ -13,13 +13,17 @@ enum ReplyContent: CaseIterable {
   /// Strings that may exist nowhere else, such as a script's result. The reply also acknowledges a
   /// write, so it is delivered only while the master that has this write stays in use.
   case dataAndAcknowledgement
-  /// A new session's id, without which the user could not reach the session.
+  /// The new id of existing session data, without which the user could not reach that data.
   case sessionID
+  /// A new session's id. An error in its place costs no data, because the app still has it.
+  case newSession
   /// The result of a logout, which reports a missing confirmation as `pending`.
   case revocation
 
   /// Whether delivering the reply unconfirmed acknowledges a write that the replicas lack.
-  var acknowledgesUnconfirmed: Bool { self == .dataAndAcknowledgement || self == .sessionID }
+  var acknowledgesUnconfirmed: Bool {
+    self == .dataAndAcknowledgement || self == .sessionID || self == .newSession
+  }
 
   /// The non-blocking commands whose reply is ``data`` whatever their arguments are.
   static let dataCommands: Set = [
@@ -51,8 +55,11 @@ enum ReplyContent: CaseIterable {
 
   init(of command: SessionCommand) {
     self =
-      command.isRevocation
-      ? .revocation : command.answersUnconfirmed ? .sessionID : .acknowledgement
+      switch command.kind {
+      case .create: .newSession
+      case _ where command.isRevocation: .revocation
+      default: command.answersUnconfirmed ? .sessionID : .acknowledgement
+      }
   }
 
   static func returnsOldValue(_ name: String, _ arguments: RequestArguments) -> Bool {

@@ -84,9 +84,16 @@ extension WriteConditions {
       case .acknowledgement: false
       case .data, .revocation: true
       case .sessionID: !isProbablyLost
+      case .newSession: !isProbablyLost && !suggestsIsolation(reply)
       case .dataAndAcknowledgement:
         !isProbablyLost && master == .confirmed && !isFenced && !isViewStale
       }
     return isDelivered ? .reply : .unreplicated
+  }
+
+  /// Whether no replica has confirmed this in-sync write, although a promotable one is up. That is
+  /// the only sign of an isolated master until the servers' timeout has passed.
+  private func suggestsIsolation(_ reply: ReplyFacts) -> Bool {
+    reply.isInSyncWrite && reply.progress.reachedCount <= 0 && replication.hasCandidate
   }
 }
