@@ -75,6 +75,31 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test(arguments: [FakeConnection.readOnly, "MASTERDOWN Link with MASTER is down"])
+  func aLostProbeClosesAQueueConsumer(_ error: String) {
+    let rig = Rig.serving(master)
+    let worker = rig.connect()
+    rig.send(rig.connect(), "RPUSH q x")
+    #expect(rig.send(worker, "BLPOP q 0") == ["[q x]"])
+    master.fault = { line, _ in
+      line == "FCALL f 0" ? .bytes(Array("-\(error)\r\n".utf8), isLast: true) : nil
+    }
+    rig.push(worker, "FCALL f 0")
+    rig.advance(2_000)
+    #expect(worker.isClosed && worker.replies().isEmpty)
+    rig.expectNothingHeld()
+  }
+
+  @Test func aDemotedMastersScriptIsUncertainIfALaterScriptSupersedesIt() {
+    let rig = Rig.serving(master)
+    let client = rig.connect()
+    master.fault = { line, _ in line.hasPrefix("FCALL") ? .error(FakeConnection.readOnly) : nil }
+    rig.push(client, "FCALL f 1 k", "EVAL x 1 k")
+    rig.advance(2_000)
+    #expect(codes(client.replies()) == ["-UNCERTAIN", "+OK"])
+    rig.expectNothingHeld()
+  }
+
   @Test func aScriptOutlastsItsDeadlineUntilTheProbeIsAnswered() {
     let rig = Rig.serving(master) { $0.waitMilliseconds = 0 }
     let client = rig.connect()

@@ -11,7 +11,7 @@ import RESP
 // - A script can imitate a temporary rejection or a cluster error after writing. Holdfast retries
 //   it only if its source or a harmless probe shows that the error is real. If Redis' state changes
 //   before the probe, the app gets the rejection, or `UNCERTAIN` for a cluster error. If the
-//   probe is lost, `READONLY` also becomes `UNCERTAIN`.
+//   probe's reply is missing, `READONLY` and `MASTERDOWN` also become `UNCERTAIN`.
 // - A script without a `#!lua` line can publish before Redis rejects its first write. It is not
 //   retried after `READONLY`, `NOREPLICAS` or `MISCONF` if its source is unknown or contains
 //   `publish`, or if an argument is `PUBLISH`.

@@ -207,29 +207,30 @@ struct Retries: UpstreamComponent {
     }
   }
 
-  /// Answers all scripts whose probes are lost or abandoned. A failover must not show an app
-  /// `READONLY`, on which some clients repeat a command, so that error becomes `UNCERTAIN`.
+  /// Answers all scripts whose probes are lost or abandoned.
   func endUnconfirmed(_ link: Link) {
     for script in link.deferred.take(where: { $0.unconfirmed != nil }) {
-      if case .rejected(.readOnly) = script.probe?.claim {
-        upstream.meter.uncertain()
-        endUnconfirmed(script, on: link, with: .error(ErrorReply.uncertain))
-      } else {
-        endUnconfirmed(script, on: link)
-      }
+      endSuperseded(link, byExecuted: script.facts, at: script.due.position)
+      if let error = script.unconfirmed { endUnprobed(script, error) }
     }
   }
 
   /// Answers a script with its own error, because its probe has not confirmed it as a rejection.
   func endUnconfirmed(_ link: Link, of client: ClientID, probeNumber: UInt64) {
     let scripts = link.deferred.take(of: client) { $0.unconfirmed?.probeNumber == probeNumber }
-    for script in scripts { endUnconfirmed(script, on: link) }
+    for script in scripts {
+      endSuperseded(link, byExecuted: script.facts, at: script.due.position)
+      if let error = script.unconfirmed { endRefused(script, error.reply) }
+    }
   }
 
-  private func endUnconfirmed(_ script: DeferredCommand, on link: Link, with reply: [UInt8]? = nil)
-  {
-    endSuperseded(link, byExecuted: script.facts, at: script.due.position)
-    if let reply = reply ?? script.unconfirmed?.reply { endRefused(script, reply) }
+  /// Answers a script without its probe's reply. A failover must not show an app the errors of a
+  /// demoted master, on which some clients repeat a command.
+  private func endUnprobed(_ script: DeferredCommand, _ error: UnconfirmedError) {
+    switch script.probe?.claim {
+    case .rejected(.readOnly), .rejected(.masterDown): end(script, .uncertain)
+    default: endRefused(script, error.reply)
+    }
   }
 
   /// Answers `UNCERTAIN` to the commands that a stale connection may still execute, because it
@@ -273,7 +274,7 @@ struct Retries: UpstreamComponent {
 
   /// - Parameter text: The error, unless the command may have been executed.
   func giveUp(_ command: DeferredCommand, _ text: String) {
-    if let error = command.unconfirmed { return endRefused(command, error.reply) }
+    if let error = command.unconfirmed { return endUnprobed(command, error) }
     // Client libraries recover from `NOSCRIPT`, and the master is not at fault.
     if let refusal = command.refusal, command.due.kind != .sessionCall, !command.isUnknown,
       upstream.view.isServing, refusal.withUnsafeBytes(ServerReply.isScriptNotStarted)
