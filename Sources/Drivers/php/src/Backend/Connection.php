@@ -17,7 +17,7 @@ use Holdfast\Settings;
 /** @internal Connects on demand, retries after a lost connection, and turns error replies into exceptions. */
 final class Connection
 {
-    private const TRANSIENT_ERRORS = ['NOMASTER', 'OVERLOADED', 'UNCERTAIN'];
+    private const TRANSIENT_ERRORS = ['NOMASTER', 'OVERLOADED', 'UNCERTAIN', 'UNREPLICATED'];
 
     /** Whether the last command was sent twice, so that it may have seen its own effect. */
     public bool $wasRetried = false;

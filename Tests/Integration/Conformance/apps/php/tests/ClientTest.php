@@ -9,6 +9,7 @@ use Holdfast\Backend\Backend;
 use Holdfast\Backend\MemoryState;
 use Holdfast\Exception\ConnectionException;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\UnavailableException;
 use Holdfast\Native\NativeFormat;
 use Holdfast\Session;
 use Holdfast\Settings;
@@ -203,6 +204,14 @@ runTests([
             $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]);
             $session->release();
             same(true, backend()->lock($id, 15) !== null);
+        });
+    },
+    'a new session that no replica has confirmed is an outage' => function (): void {
+        $fail = fn (string $request) => str_contains($request, 'CREATE') ? "-UNREPLICATED by 0 replicas\r\n" : null;
+        withServer(relay($fail), function (string $path): void {
+            $backend = backend(['url' => $path]);
+            thrown(UnavailableException::class, fn () => $backend->create(newName(), 'a|i:1;', []));
+            thrown(UnavailableException::class, fn () => $backend->adopt(newName(), 'a|i:1;', []));
         });
     },
     'a request does not wait for its own lock' => function (): void {
