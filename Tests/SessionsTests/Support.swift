@@ -99,6 +99,8 @@ final class Runner {
   var hasNoMaster = false
   /// The next call is a retry after a lost connection.
   var hasLostConnection = false
+  /// The number of the call whose write is executed, but answered with `UNREPLICATED`.
+  var unreplicatedCall: Int?
   /// Replaces a plain command before it is sent.
   var rewrite: (([[UInt8]]) -> [[UInt8]])?
   /// How far the clock is ahead for scripts, by their first key.
@@ -190,7 +192,11 @@ final class Runner {
       reply.write(try sendLead(lead), .two)
       reply.withUnsafeBytes { operation.receivedLead($0) }
     }
-    return operation.received(try send(call), isWhole: isWhole, nowMilliseconds: now())
+    var reply = try send(call)
+    if calls.count == unreplicatedCall, call.isWrite, !SessionOperation.isRefusal(reply) {
+      reply = .error("UNREPLICATED by 0 replicas")
+    }
+    return operation.received(reply, isWhole: isWhole, nowMilliseconds: now())
   }
 
   /// Runs all requests of a call without passing the replies to its operation.

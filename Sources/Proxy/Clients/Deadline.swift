@@ -68,6 +68,11 @@ extension WorkerContext {
   /// An available new master is still tried, however long the old one was silent.
   private static let lastChanceMilliseconds: Int64 = 1000
 
+  /// The deadline of a session command's cleanup, which may begin after the command's own deadline.
+  var cleanupDeadline: Int64 {
+    now + min(configuration.waitMilliseconds, Self.lastChanceMilliseconds)
+  }
+
   /// Gives a client's next delayed command a new deadline, because time that the client chose to
   /// spend, as in a blocking command, is not a wait for the master.
   func restartDeadline(of client: Client) { client.deadline.milliseconds = 0 }

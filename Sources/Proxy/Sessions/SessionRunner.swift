@@ -137,6 +137,9 @@ final class SessionRunner: WorkerComponent {
     guard let step = run.operation?.received(value, isWhole: isWhole, nowMilliseconds: now) else {
       return endCall(client, position, run, value)
     }
+    if case .error(let text) = value, case .call = step, ErrorWord(of: text) == .unreplicated {
+      (run.isCleaningUp, run.deadlineMilliseconds) = (true, context.cleanupDeadline)
+    }
     carryOut(step, client, position, run)
   }
 

@@ -88,6 +88,8 @@ struct SessionCreate: Procedure {
   private(set) var activation: Activation?
   private var hasMasterChanged = false
   private var isMade = false
+  /// The call that creates the session is in flight.
+  private var isCreating = false
   /// The imported key may have been deleted.
   private var mayHaveDeletedKey = false
 
@@ -130,6 +132,7 @@ struct SessionCreate: Procedure {
   }
 
   mutating func begin() -> SessionStep {
+    isCreating = false
     guard let data else { return fetch() }
     guard options.user.isEmpty else {
       return ensureEpoch(
@@ -193,7 +196,9 @@ struct SessionCreate: Procedure {
       flow.epochs.arguments + [
         bytes(idleMilliseconds), bytes(lifeMilliseconds), isGiven ? nonce : [], options.user,
       ] + content(data), options.user.isEmpty ? .write : .background)
+    isCreating = true
     return run(call) { work, answer in
+      work.isCreating = false
       if answer.word == .taken {
         let user = work.reserving.isEmpty ? nil : work.options.user
         return work.refuseTakenID(work.new.stored, reservedFor: user)
@@ -260,7 +265,19 @@ struct SessionCreate: Procedure {
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
     if let outcome = flow.outcome { return .reply(outcome) }
     if mayHaveDeletedKey { return .reply(result) }
+    // A refusal never waits for replicas, so an unconfirmed call has created the session.
+    if word == .unreplicated, isMade || isCreating, isNewLogin { return discardUnconfirmed() }
     return isMade && word == .noMaster ? .interrupted : nil
+  }
+
+  /// Whether a user gets an id that no browser has yet, unlike in an import or an adoption.
+  private var isNewLogin: Bool { !options.user.isEmpty && imported == nil && !checksLogouts }
+
+  /// The unused session would count toward `LIMIT`. The cleanup does not wait for replicas again.
+  private mutating func discardUnconfirmed() -> SessionStep {
+    let text = "\(ErrorWord.unreplicated) too few replicas confirmed the new session; log in again"
+    let calls = context.discarding(new.stored, of: options.user)
+    return reply(.error(text), after: calls + context.deactivating([new.stored]))
   }
 
   private mutating func fetch() -> SessionStep {
