@@ -32,10 +32,9 @@ extension RedisCluster {
   private func checkAgreement(_ tables: [NodeTable], comparesSlots: Bool) async throws {
     var problem: String?
     for observer in tables {
-      if observer.rows.contains(where: { $0.flags.contains("handshake") }) {
-        problem = "\(observer.node) has an unfinished handshake"
-        continue
-      }
+      let isShakingHands = observer.rows.contains { $0.flags.contains("handshake") }
+      // An outdated view causes handshakes, so it is the problem to report.
+      if isShakingHands { problem = problem ?? "\(observer.node) has an unfinished handshake" }
       for subject in tables where subject.node !== observer.node {
         let row = observer.rows.first { $0.id == subject.own.id }
         if let row, row.masterID == subject.own.masterID,
@@ -48,7 +47,7 @@ extension RedisCluster {
           problem =
             "\(observer.node) has an outdated view of \(subject.node): "
             + "\(row.map { "\($0)" } ?? "none") instead of \(subject.own)"
-          try await introduce(observer.node, to: member)
+          if !isShakingHands { try await introduce(observer.node, to: member) }
         }
       }
     }
