@@ -32,6 +32,7 @@ protocol SessionWork: Sendable {
   var sparedSession: SessionTarget? { get }
   var isKeyspaceScan: Bool { get }
   var isLogin: Bool { get }
+  var isUndoing: Bool { get }
   var confirmsEarlierRevocations: Bool { get }
   var notes: [SessionNote] { get }
   var pendingRevocations: [PendingRevocation] { get }
@@ -57,6 +58,7 @@ extension SessionWork {
   var sparedSession: SessionTarget? { nil }
   var isKeyspaceScan: Bool { false }
   var isLogin: Bool { false }
+  var isUndoing: Bool { false }
   var confirmsEarlierRevocations: Bool { false }
   var notes: [SessionNote] { [] }
   var pendingRevocations: [PendingRevocation] { [] }

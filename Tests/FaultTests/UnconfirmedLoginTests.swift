@@ -4,7 +4,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-/// A login that fails with `UNREPLICATED` leaves no session that counts toward the user's limit.
+/// A login with `LIMIT` that fails with `UNREPLICATED` leaves no session that counts toward it.
 @Suite(.faultTest, .fullTier) struct UnconfirmedLoginTests {
   private static let arguments = setting(
     "durability.mode=replicated", "durability.replicas=in-sync", "sessions.idStorage=plain",
@@ -27,22 +27,45 @@ import Testing
     }
   }
 
+  /// A driver retries on a new connection, and takes `IDTAKEN` as proof of its first attempt.
+  @Test func aClientThatReconnectsKeepsItsSession() async throws {
+    try await withLab(.slowToFailOver(), setup: .builtInDefaults, arguments: Self.arguments) {
+      lab, daemon in
+      let (first, second) = (try await daemon.connect(), try await daemon.connect())
+      try await Self.stall(lab.nodes.filter { $0 !== lab.initialMaster }, after: first)
+      let id = "session-without-replica"
+      let read = ["SESSION.GET", id, "NOTOUCH"]
+      try await first.send([
+        "SESSION.CREATE", "data", "USER", "ann", "LIMIT", "1", "EVICT", "ID", id,
+      ])
+      first.close()
+      try await eventually("the session") { try await second.command(read).elements != nil }
+      // This write's wait ends after that of the login.
+      #expect(try await second.command(["SET", "later", "1"]).errorWord != nil)
+      #expect(try await second.command(read).elements != nil)
+    }
+  }
+
+  /// Stops replication after a first login. A paused replica still answers health checks.
+  private static func stall(_ replicas: [Node], after app: LabClient) async throws {
+    try await eventually("a first login") {
+      try await app.command(["SESSION.CREATE", "data", "USER", "bob"]).elements != nil
+    }
+    for replica in replicas { try await replica.query(["CLIENT", "PAUSE", "60000", "WRITE"]) }
+  }
+
   private static func check(_ daemon: Daemon, stalling replicas: [Node], id: String, user: String)
     async throws
   {
     let app = try await daemon.connect()
-    try await eventually("a first login") {
-      try await app.command(["SESSION.CREATE", "data", "USER", "bob"]).elements != nil
-    }
-    // A paused replica still answers the servers' health checks.
-    for replica in replicas { try await replica.query(["CLIENT", "PAUSE", "60000", "WRITE"]) }
-    let failure = try await app.command(["SESSION.CREATE", "data", "USER", user, "ID", id])
+    try await stall(replicas, after: app)
+    let login = ["SESSION.CREATE", "data", "USER", user, "LIMIT", "1"]
+    let failure = try await app.command(login + ["EVICT", "ID", id])
     #expect(failure.errorWord == "UNREPLICATED")
     for replica in replicas { try await replica.query(["CLIENT", "UNPAUSE"]) }
 
-    let login = ["SESSION.CREATE", "data", "USER", user, "LIMIT", "1", "REJECT"]
     let reply = try await eventually("the replicas' return") { () -> RESPValue? in
-      let reply = try await app.command(login)
+      let reply = try await app.command(login + ["REJECT"])
       return reply.errorWord == "NOMASTER" ? nil : reply
     }
     #expect(reply.errorWord == nil)

@@ -30,27 +30,35 @@ import Testing
     }
   }
 
-  @Test(arguments: ["", "LOGIN ID N", "LIMIT 1 REJECT", "LIMIT 1 REJECT ID N", "LIMIT 1 EVICT"])
-  func aFailedLoginLeavesNoSession(options: String) async throws {
-    try await failEachCall(options) { runner, user, id throws in
+  @Test(arguments: ["EVICT", "REJECT"], ["", "ID N", "LOGIN ID N"])
+  func aFailedLoginLeavesNoSession(policy: String, options: String) async throws {
+    try await failEachCall("LIMIT 1 \(policy) \(options)") { runner, user, id throws in
       #expect(try runner.run("LIST", user).rows.isEmpty)
       #expect(try runner.run("GET", id).word == "nil")
     }
   }
 
   @Test func aTakenIDKeepsItsSession() async throws {
-    try await failEachCall("ID N") { runner, user, id throws in
+    try await failEachCall("LIMIT 2 EVICT ID N") { runner, user, id throws in
       try runner.run("CREATE", "old", "USER", user, "ID", id)
     } verify: { runner, _, id throws in
       #expect(try runner.run("GET", id)["data"] == .text("old"))
     }
   }
 
-  /// The browser has the id of an adopted session, and the id cannot be adopted twice.
-  @Test func anAdoptedSessionIsKept() async throws {
-    try await failEachCall("ID N IFNOTREVOKED") { runner, user, id throws in
-      try runner.run("CREATE", "new", "USER", user, "ID", id, "IFNOTREVOKED")
-      #expect(try runner.run("GET", id)["data"] == .text("new"))
+  /// An app may use its own id despite the error, and a browser has the id of an adopted session.
+  @Test(arguments: ["ID N", "LIMIT 1 EVICT ID N IFNOTREVOKED"])
+  func otherSessionsAreKept(options: String) async throws {
+    try await withSessions { _, runner in
+      func create(_ id: String) throws -> SessionReply {
+        let line = "CREATE new USER of-\(id) \(options)".split(separator: " ")
+        return try runner.run(line.map { bytes($0 == "N" ? id : String($0)) })
+      }
+      _ = try create("a-confirmed-session")
+      runner.unreplicatedCall = runner.calls.count
+      #expect(try create("an-unconfirmed-session").word == "UNREPLICATED")
+      runner.unreplicatedCall = nil
+      #expect(try runner.run("GET", "an-unconfirmed-session")["data"] == .text("new"))
     }
   }
 }

@@ -68,10 +68,8 @@ extension WorkerContext {
   /// An available new master is still tried, however long the old one was silent.
   private static let lastChanceMilliseconds: Int64 = 1000
 
-  /// The deadline of a session command's cleanup, which may begin after the command's own deadline.
-  var cleanupDeadline: Int64 {
-    now + min(configuration.waitMilliseconds, Self.lastChanceMilliseconds)
-  }
+  /// The deadline for undoing a session command's writes, after its own deadline may have passed.
+  var undoDeadline: Int64 { now + min(configuration.waitMilliseconds, Self.lastChanceMilliseconds) }
 
   /// Gives a client's next delayed command a new deadline, because time that the client chose to
   /// spend, as in a blocking command, is not a wait for the master.

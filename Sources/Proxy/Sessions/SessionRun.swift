@@ -46,8 +46,6 @@ final class SessionRun {
   var leadReplies: Int?
   /// Nil until something delays the command.
   var deadlineMilliseconds: Int64?
-  /// The command has failed with `UNREPLICATED`, and undoes its writes even without replicas.
-  var isCleaningUp = false
   /// The generation that the call's script was loaded in for this call.
   var loadedGeneration: UInt64?
   /// The generation of the master that had executed all its writes when it asked for replicas.

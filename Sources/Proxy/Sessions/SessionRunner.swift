@@ -137,8 +137,10 @@ final class SessionRunner: WorkerComponent {
     guard let step = run.operation?.received(value, isWhole: isWhole, nowMilliseconds: now) else {
       return endCall(client, position, run, value)
     }
-    if case .error(let text) = value, case .call = step, ErrorWord(of: text) == .unreplicated {
-      (run.isCleaningUp, run.deadlineMilliseconds) = (true, context.cleanupDeadline)
+    if case .error(let text) = value, case .call = step, run.operation?.isUndoing == true {
+      // A client that has left may have retried with the same session id, and now uses the session.
+      if client.origin == .departed { return finishRun(client, position, run, .error(text)) }
+      run.deadlineMilliseconds = context.undoDeadline
     }
     carryOut(step, client, position, run)
   }

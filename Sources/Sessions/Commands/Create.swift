@@ -90,6 +90,7 @@ struct SessionCreate: Procedure {
   private var isMade = false
   /// The call that creates the session is in flight.
   private var isCreating = false
+  private(set) var isUndoing = false
   /// The imported key may have been deleted.
   private var mayHaveDeletedKey = false
 
@@ -266,18 +267,24 @@ struct SessionCreate: Procedure {
     if let outcome = flow.outcome { return .reply(outcome) }
     if mayHaveDeletedKey { return .reply(result) }
     // A refusal never waits for replicas, so an unconfirmed call has created the session.
-    if word == .unreplicated, isMade || isCreating, isNewLogin { return discardUnconfirmed() }
+    if word == .unreplicated, isMade || isCreating, isLimitedLogin { return discardUnconfirmed() }
     return isMade && word == .noMaster ? .interrupted : nil
   }
 
-  /// Whether a user gets an id that no browser has yet, unlike in an import or an adoption.
-  private var isNewLogin: Bool { !options.user.isEmpty && imported == nil && !checksLogouts }
+  /// Whether the session would count toward `LIMIT` although it is never used. After an import or
+  /// an adoption, a browser has its id.
+  private var isLimitedLogin: Bool { options.limit > 0 && imported == nil && !checksLogouts }
 
-  /// The unused session would count toward `LIMIT`. The cleanup does not wait for replicas again.
+  /// The calls are optional, so they do not wait for replicas. A session that stays keeps its entry.
   private mutating func discardUnconfirmed() -> SessionStep {
-    let text = "\(ErrorWord.unreplicated) too few replicas confirmed the new session; log in again"
-    let calls = context.discarding(new.stored, of: options.user)
-    return reply(.error(text), after: calls + context.deactivating([new.stored]))
+    let failure = SessionReply.error(
+      "\(ErrorWord.unreplicated) too few replicas confirmed the new session; log in again")
+    (flow.outcome, isUndoing) = (failure, true)
+    return send(context.discarding(new.stored, of: nil)) { work, replies in
+      guard replies != [.null] else { return .reply(failure) }
+      let dropping = work.context.dropping(work.new.member, of: work.options.user)
+      return work.reply(failure, after: dropping + work.context.deactivating([work.new.stored]))
+    }
   }
 
   private mutating func fetch() -> SessionStep {

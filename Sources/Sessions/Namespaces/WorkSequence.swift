@@ -47,6 +47,7 @@ extension WorkSequence {
   mutating func continuesIfRevoked() -> Bool { current.continuesIfRevoked() }
   var learned: SessionHint? { current.learned }
   var isOutdated: Bool { current.isOutdated }
+  var isUndoing: Bool { current.isUndoing }
   var needsVersionCheck: Bool { current.needsVersionCheck }
   var target: SessionTarget? { current.target }
   var confirmsEarlierRevocations: Bool { current.confirmsEarlierRevocations }

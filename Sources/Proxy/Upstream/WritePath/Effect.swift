@@ -24,7 +24,9 @@ enum Effect: CaseIterable {
   init(of call: RedisCall, in run: SessionRun) {
     // The lock queue has no operation, and has already asked for a verdict.
     let kind = run.origin.operation?.command.kind
-    let mayWait = run.origin.operation?.command.isRevocation == false && !run.origin.isCleaningUp
+    let mayWait =
+      run.origin.operation?.command.isRevocation == false
+      && run.origin.operation?.isUndoing == false
     if !call.isWrite {
       self = call.acknowledgesWrite && mayWait ? .comparison : .read
     } else if call.acknowledgesWrite || run.origin.operation?.isChange == true && kind != .touch {
