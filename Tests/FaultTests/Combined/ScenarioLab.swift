@@ -72,17 +72,31 @@ struct ScenarioLab: Sendable {
     let fastFailovers = fastFailoverCount
     apps.run.withLock { $0.rounds.append(ScenarioRun.Round(start: apps.now)) }
     try await disturb(index)
+    let master = try await recover(inRound: index, fastFailoversBefore: fastFailovers)
+    // The servers can agree while the daemon's request for a failover is still on its way to them.
+    if fastFailoverCount > fastFailovers, try await servers.sentinelMaster() !== master {
+      try await recover(inRound: index, fastFailoversBefore: fastFailovers)
+    }
+    apps.run.withLock { $0.rounds[index].end = apps.now }
+    // Errors in this time have no fault to excuse them.
+    try await Task.sleep(for: .milliseconds(300))
+  }
+
+  /// Waits until the servers have settled and the apps are served. With Sentinel, returns the master
+  /// on which the servers agreed.
+  @discardableResult private func recover(inRound index: Int, fastFailoversBefore: Int) async throws
+    -> Node?
+  {
     try await servers.settle()
-    let (settled, hadFastFailover) = (apps.now, fastFailoverCount > fastFailovers)
+    let master = try await servers.sentinelMaster()
+    let (settled, hadFastFailover) = (apps.now, fastFailoverCount > fastFailoversBefore)
     apps.run.withLock {
       ($0.rounds[index].settled, $0.rounds[index].hadFastFailover) = (settled, hadFastFailover)
     }
     try await eventually("the end of the recovery", every: 250) {
       apps.now > settled + ScenarioRun.recoveryMilliseconds || apps.run.withLock { $0 }.hasRecovered
     }
-    apps.run.withLock { $0.rounds[index].end = apps.now }
-    // Errors in this time have no fault to excuse them.
-    try await Task.sleep(for: .milliseconds(300))
+    return master
   }
 
   private var fastFailoverCount: Int { daemon.log.ranges(of: "for a fast failover").count }

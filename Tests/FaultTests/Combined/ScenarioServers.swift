@@ -88,6 +88,12 @@ struct ScenarioServers: Sendable {
     return (masters[0], live.filter { $0 !== masters[0] })
   }
 
+  /// The master that most sentinels name; nil if there are no sentinels.
+  func sentinelMaster() async throws -> Node? {
+    guard case .topology(let lab) = deployment, !sentinels.isEmpty else { return nil }
+    return try await eventually("a majority for a master") { try await lab.currentMaster() }
+  }
+
   /// Waits until the live servers agree. It speeds up their gossip, but neither restarts nor
   /// removes a dead node.
   func settle() async throws {
