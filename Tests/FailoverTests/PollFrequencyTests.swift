@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import Failover
 import Testing
+
+@testable import Failover
 
 /// All hosts ask the same sentinels and nodes at the same moment: each asks only what it needs.
 @Suite struct PollFrequencyTests {
@@ -50,6 +51,30 @@ import Testing
     driver.polls = []
     driver.select(payload: "slave x 10.0.0.7 6379 @ sessions 10.0.0.1 6379")
     #expect(driver.polls.map(\.withLists) == [true])
+  }
+
+  /// No event ends the flag `disconnected`, and locks wait while no replica is available.
+  @Test(arguments: [false, true]) func aDisconnectedReplicaIsRereadUntilItIsMarked(isMarked: Bool) {
+    var driver = Driver.withReplicas()
+    var replica = ReplicaRecord(address: Driver.b)
+    replica.runID = "run-b"
+    func answer(_ driver: inout Driver) {
+      let due = driver.openPolls
+      driver.openPolls = []
+      for poll in due {
+        let number = (Driver.sentinels.firstIndex(of: poll.sentinel) ?? 0) + 1
+        driver.poll(number, names: Driver.a, replicas: poll.withLists ? [replica] : nil)
+      }
+    }
+    driver.pass(70_000) { answer(&$0) }
+    var lost = replica
+    lost.flags = isMarked ? [.disconnected, .subjectivelyDown] : .disconnected
+    for number in 1...3 { driver.poll(number, names: Driver.a, replicas: [lost]) }
+    #expect(driver.view.roster?.availableCount == 0)
+    driver.polls = []
+    driver.pass(2200) { answer(&$0) }
+    #expect(driver.polls.count(where: \.withLists) == (isMarked ? 0 : 3))
+    #expect(driver.view.roster?.availableCount == (isMarked ? 0 : 1))
   }
 
   @Test func deadMasterIsProbedRarelyOnceMarkedDown() {

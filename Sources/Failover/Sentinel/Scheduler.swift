@@ -113,7 +113,7 @@ struct Scheduler {
     }
     if pace == .stable {
       // Polls renew the `RestrictionLease`.
-      let limit = record.isVoteOnly ? Self.urgentPollMilliseconds : .max
+      let limit = record.isVoteOnly || record.isReconnecting ? Self.urgentPollMilliseconds : .max
       return min(input.configuration.pollMilliseconds, limit)
     }
     if !input.sentinels.receivesAnnouncements(of: record) || input.generation == nil { return soon }
@@ -128,6 +128,7 @@ struct Scheduler {
     else { return true }
     // Requests are waiting and all hosts poll at the same time, so a routine refresh can wait.
     if pace == .failover { return false }
+    if record.isReconnecting { return input.now - record.replicasAt >= Self.urgentPollMilliseconds }
     let isAttaching =
       input.now - (input.generation?.adoptedAt ?? input.now) < Self.attachingMilliseconds
       && replicas.contains { !$0.isLinkedToMaster }
