@@ -275,7 +275,8 @@ struct SessionCreate: Procedure {
   /// an adoption, a browser has its id.
   private var isLimitedLogin: Bool { options.limit > 0 && imported == nil && !checksLogouts }
 
-  /// The calls are optional, so they do not wait for replicas. A session that stays keeps its entry.
+  /// The calls are optional, so they do not wait for replicas. The index entry is removed only
+  /// after the session.
   private mutating func discardUnconfirmed() -> SessionStep {
     let failure = SessionReply.error(
       "\(ErrorWord.unreplicated) too few replicas confirmed the new session; log in again")

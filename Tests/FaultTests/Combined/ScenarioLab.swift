@@ -82,8 +82,8 @@ struct ScenarioLab: Sendable {
     try await Task.sleep(for: .milliseconds(300))
   }
 
-  /// Waits until the servers have settled and the apps are served. With Sentinel, returns the master
-  /// on which the servers agreed.
+  /// Waits until the servers have settled and the apps are served. With Sentinel, returns the
+  /// master on which the servers agreed.
   @discardableResult private func recover(inRound index: Int, fastFailoversBefore: Int) async throws
     -> Node?
   {
