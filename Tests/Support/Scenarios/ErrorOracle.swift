@@ -58,7 +58,8 @@ extension ScenarioRun {
       return isDisturbed && mayGiveUp || mayLoseReplies && !exchange.kind.isIdempotent
     case "UNREPLICATED":
       let countsDeadNode = settings.durability == .allReplicas && situation.hasDeadNode
-      if case .inSync = settings.durability, !isDisturbed { return false }
+      // Without replicas, other in-sync writes are not sent. A lock can still be released.
+      if case .inSync = settings.durability, !isDisturbed, exchange.kind != .unlock { return false }
       return settings.durability != .async && exchange.kind != .read && !exchange.kind.isPop
         && (lacksReplica || countsDeadNode)
     case "NOREPLICAS":
