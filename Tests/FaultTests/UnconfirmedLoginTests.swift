@@ -27,8 +27,11 @@ import Testing
     }
   }
 
-  /// A driver retries on a new connection, and takes `IDTAKEN` as proof of its first attempt.
-  @Test func aClientThatReconnectsKeepsItsSession() async throws {
+  /// A driver retries on a new connection, and takes `IDTAKEN` as proof of its first attempt. Over
+  /// TCP, the daemon sees a closed connection only as the end of its input.
+  @Test(arguments: [false, true]) func aClientThatReconnectsKeepsItsSession(isHalfClosed: Bool)
+    async throws
+  {
     try await withLab(.slowToFailOver(), setup: .builtInDefaults, arguments: Self.arguments) {
       lab, daemon in
       let (first, second) = (try await daemon.connect(), try await daemon.connect())
@@ -38,11 +41,12 @@ import Testing
       try await first.send([
         "SESSION.CREATE", "data", "USER", "ann", "LIMIT", "1", "EVICT", "ID", id,
       ])
-      first.close()
+      if isHalfClosed { first.shutdownWrite() } else { first.close() }
       try await eventually("the session") { try await second.command(read).elements != nil }
-      // This write's wait ends after that of the login.
-      #expect(try await second.command(["SET", "later", "1"]).errorWord != nil)
+      // This login's wait ends after that of the first.
+      #expect(try await second.command(["SESSION.CREATE", "data"]).errorWord == "UNREPLICATED")
       #expect(try await second.command(read).elements != nil)
+      if isHalfClosed { #expect(try await first.receive().errorWord == "UNREPLICATED") }
     }
   }
 

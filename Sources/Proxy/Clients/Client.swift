@@ -207,6 +207,8 @@ public final class Client {
   var isAborted: Bool { lifecycle == .aborted }
   /// Whether it has no connection.
   var isInternal: Bool { origin != .connection }
+  /// Over TCP, a closed connection looks like a half-closed one until a reply is written.
+  var mayHaveLeft: Bool { origin == .departed || hasInputEnded }
   var isWaitingForUpstream: Bool { block == .master || block == .fence || block == .dedicatedLink }
 
   func markClosed() { if lifecycle == .open { lifecycle = .closed } }

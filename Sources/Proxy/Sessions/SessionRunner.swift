@@ -139,7 +139,7 @@ final class SessionRunner: WorkerComponent {
     }
     if case .error(let text) = value, case .call = step, run.operation?.isUndoing == true {
       // A client that has left may have retried with the same session id, and now uses the session.
-      if client.origin == .departed { return finishRun(client, position, run, .error(text)) }
+      if client.mayHaveLeft { return finishRun(client, position, run, .error(text)) }
       run.deadlineMilliseconds = context.undoDeadline
     }
     carryOut(step, client, position, run)
