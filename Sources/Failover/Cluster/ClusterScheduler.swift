@@ -70,6 +70,9 @@ struct ClusterScheduler {
       let followers = input.followers(of: shard)
       refreshIfDue(index, master, followers, input.now, &probes)
       askVotersIfDue(index, followers, input, &probes)
+      if followers.contains(where: { Self.isReturning($0, probes) }) {
+        probes.requestTopology(master.address, spacing: ClusterProbes.relaxedSpacingMilliseconds)
+      }
       let isSilent = !view.shards[index].isServing || probes.identity(of: master) == nil
       if awaitsReplica(index, master, followers, input.now, probes) {
         intervals.append((master.address, Self.incidentProbeMilliseconds))
@@ -122,6 +125,12 @@ struct ClusterScheduler {
       ? Self.incidentTickMilliseconds
       : troubledSince.isEmpty && !needsSeeds ? tick : min(tick, Self.seedMilliseconds)
     return started
+  }
+
+  /// Whether a replica that is flagged `fail` follows its master again. Locks may wait for it, and
+  /// only another node's topology clears the flag.
+  private static func isReturning(_ follower: ClusterMember, _ probes: ClusterProbes) -> Bool {
+    follower.isFailed && probes.identity(of: follower)?.isLinkedToMaster == true
   }
 
   /// Whether a master is about to report its first replica, which locks wait for.

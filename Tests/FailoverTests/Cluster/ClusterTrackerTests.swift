@@ -40,6 +40,27 @@ struct ClusterTrackerTests {
     #expect(host.view.shards[0].grantsLocks(minReplicas: 1))
   }
 
+  /// No event ends the flag `fail`. The durations end at different points of the routine polls.
+  @Test(arguments: [10_000, 11_500, 13_000, 14_500] as [Int64])
+  func locksResumeSoonAfterAFailedReplicaReturns(outage: Int64) {
+    func flagReplica(asFailed isFailed: Bool) {
+      for node in cluster.nodes.indices where node != 3 {
+        cluster.nodes[node].lines[3].isFailed = isFailed
+      }
+    }
+    let host = startedHost()
+    cluster.set(3, .dead)
+    flagReplica(asFailed: true)
+    cluster.run(for: outage)
+    cluster.set(3, .running)
+    flagReplica(asFailed: true)
+    cluster.run(for: 2000)
+    #expect(!host.view.shards[0].grantsLocks(minReplicas: 1))
+    flagReplica(asFailed: false)
+    cluster.run(for: 2100)
+    #expect(host.view.shards[0].grantsLocks(minReplicas: 1))
+  }
+
   @Test func unassignedSlotsAreARisk() {
     #expect(startedHost().tracker.status.risk == nil)
     for node in cluster.nodes.indices {
