@@ -139,12 +139,18 @@ final class Adoption
         if ($isAdmitted && $linked->ids !== []) {
             $data = $this->format->withLinks($data, $linked->ids);
         }
-        if (!$isAdmitted || !$create($data, ($this->options)($user))) {
-            $linked->keepOnly([]);
-        } elseif ($logouts->findRevoked($users) !== null) {
-            // A concurrent revocation may have listed the user's sessions before this one existed.
-            $this->backend->destroy($id);
-            $linked->keepOnly([]);
+        $isRefused = false;
+        try {
+            $isRefused = !$isAdmitted || !$create($data, ($this->options)($user));
+        } finally {
+            if ($isRefused) {
+                $linked->keepOnly([]);
+            } elseif ($logouts->findRevoked($users) !== null) {
+                // A concurrent revocation may have listed the user's sessions before this one existed. The session
+                // can also exist after an error.
+                $this->backend->destroy($id);
+                $linked->keepOnly([]);
+            }
         }
     }
 

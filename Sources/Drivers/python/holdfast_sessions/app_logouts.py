@@ -27,10 +27,21 @@ def guard(
     if not user:
         yield from adopt([])
         return
-    revoked = yield from _find_revoked(labels, user)
-    yield from adopt(["USER", revoked or user])
-    # A concurrent revocation may have listed the user's sessions before this one existed.
-    if not revoked and (yield from _find_revoked(labels, user)):
+    if revoked := (yield from _find_revoked(labels, user)):
+        yield from adopt(["USER", revoked])
+        return
+    try:
+        yield from adopt(["USER", user])
+    except redis.RedisError:
+        # The session can exist despite the error.
+        yield from _destroy_if_revoked(labels, user, session_id)
+        raise
+    yield from _destroy_if_revoked(labels, user, session_id)
+
+
+def _destroy_if_revoked(labels: Sequence[str], user: str, session_id: str) -> Operation[None]:
+    """A concurrent revocation may have listed the user's sessions before this one existed."""
+    if (yield from _find_revoked(labels, user)):
         yield from send("SESSION.DESTROY", session_id)
 
 

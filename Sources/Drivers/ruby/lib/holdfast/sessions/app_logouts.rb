@@ -22,8 +22,13 @@ module Holdfast
         marker = marker_user(user)
         return yield marker if revoked?(marker)
 
-        # A concurrent revocation may have listed the user's sessions before this one existed.
-        yield(user).tap { @client.destroy(id) if revoked?(marker) }
+        begin
+          yield user
+        ensure
+          # A concurrent revocation may have listed the user's sessions before this one existed. The session can also
+          # exist after an error.
+          @client.destroy(id) if revoked?(marker)
+        end
       end
 
       private

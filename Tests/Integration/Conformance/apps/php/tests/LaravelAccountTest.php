@@ -101,6 +101,27 @@ runTests([
             same([[], 0], [$store->rows, command('EXISTS', "old:$inRedis")]);
         }
     },
+    'a revocation covers a concurrent adoption, even one that is not confirmed' => function (): void {
+        foreach ([[null, 200], ['UNREPLICATED', 503], ['UNCERTAIN', 503]] as [$code, $status]) {
+            $data = command('SESSION.GET', logIn(site($user = newName()), $user))[0];
+            $marker = null;
+            $revokeFirst = function (string $request) use ($code, &$marker): ?string {
+                $marker = preg_match('/holdfast-logout:\w+/', $request, $match) ? $match[0] : $marker;
+                if (!preg_match('/SESSION.CREATE.*META/s', $request) || !str_contains($request, 'IFNOTREVOKED')) {
+                    return null;
+                }
+                command('SESSION.LOGOUTALL', $marker);
+                fwrite($daemon = stream_socket_client('unix://' . getenv('APP_URL')), $request);
+                $reply = fread($daemon, 65536);
+                return $code === null ? $reply : "-$code x\r\n";
+            };
+            withServer(relay($revokeFirst), function (string $path) use ($user, $data, $status): void {
+                $previous = ['holdfast.fallback' => fallback([$id = newName() => $data]), 'holdfast.since' => time()];
+                same($status, site($user, ['holdfast.url' => $path] + $previous)($id, fn () => Auth::id())->status);
+                same([null], [site($user)($id, fn () => Auth::id())->result]);
+            });
+        }
+    },
     'sparing another app warns, and a shared namespace spares none' => function (): void {
         foreach ([[null, 1], ['shared', 0]] as [$name, $count]) {
             $config = ['holdfast.namespace' => $name, 'holdfast.logger' => [$log = new ArrayObject(), 'append']];

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The revocations that follow a change to a Django user."""
+import contextlib
 import contextvars
 import itertools
 import threading
@@ -8,6 +9,7 @@ from datetime import date
 from unittest import mock
 
 import django
+import redis
 import support
 from django.contrib import auth
 from django.db import transaction
@@ -16,7 +18,7 @@ from django.db.models.signals import post_delete
 from django.test import override_settings
 from django_site import Browser, new_user
 
-from holdfast_django import devices, on_revocation
+from holdfast_django import SessionStore, devices, on_revocation
 from holdfast_sessions import FallbackSession, django_settings
 from holdfast_sessions.client import Client
 
@@ -81,6 +83,21 @@ def just_before(words, action):
             pending.pop()()
         return call(client, arguments, backend)
     return mock.patch.object(Client, "_execute", intercept)
+
+
+@contextlib.contextmanager
+def unconfirmed(words, code):
+    """Executes the commands that have these arguments, but replaces their replies with an error. Yields their list."""
+    commands, call = [], Client._execute
+
+    def intercept(client, arguments, backend):
+        reply = call(client, arguments, backend)
+        if all(word in arguments for word in words):
+            commands.append(arguments)
+            raise redis.ResponseError(f"{code} x")
+        return reply
+    with mock.patch.object(Client, "_execute", intercept):
+        yield commands
 
 
 CHANGES = (change_password, disable_password, deactivate, delete, delete_through_proxy)
@@ -289,6 +306,17 @@ class TwoAppTests(unittest.TestCase):
         key = str((user := shared_user()).pk)
         with just_before(("SESSION.CREATE", "META"), lambda: contextvars.Context().run(delete, user)):
             self.assertEqual(adopted_user(key), "None")
+
+    def test_a_revocation_covers_a_concurrent_migration_that_is_not_confirmed(self):
+        for code in ("UNREPLICATED", "UNCERTAIN"):
+            key = str((user := shared_user()).pk)
+            with (self.subTest(code), unconfirmed(("SESSION.CREATE", "META"), code) as commands,
+                  just_before(("SESSION.CREATE", "META"), lambda user=user: contextvars.Context().run(delete, user))):
+                with override_settings(HOLDFAST_FALLBACK=lambda _, key=key: FallbackSession({auth.SESSION_KEY: key}),
+                                       HOLDFAST_FALLBACK_SINCE=date.today()):
+                    with self.assertRaisesRegex(redis.ResponseError, code):
+                        SessionStore(support.unique()).load()
+                self.assertIsNone(support.call("SESSION.GET", commands[0][commands[0].index("ID") + 1]))
 
     def test_a_rotation_keeps_the_apps_own_metadata(self):
         browser = logged_in(user := new_user())

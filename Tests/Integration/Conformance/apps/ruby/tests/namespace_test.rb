@@ -118,6 +118,20 @@ class AppLabelTest < Minitest::Test
     assert_nil just_before('META', -> { revoke(user) }) { browser.user }
   end
 
+  def test_a_revocation_covers_a_concurrent_migration_that_is_not_confirmed
+    %w[UNREPLICATED UNCERTAIN].each do |code|
+      logged_in(user = unique, key: 'other')
+      browser = migrating({ 'warden.user.default.key' => user }).last
+      unconfirmed = lambda do |command, send|
+        next send.call unless command.include?('META')
+
+        revoke(user) && send.call && raise(Redis::CommandError, "#{code} x")
+      end
+      assert_equal 503, intercepting(unconfirmed) { browser.visit(&:to_hash).status }
+      assert_nil browser.user
+    end
+  end
+
   def test_a_revocation_covers_a_concurrent_rotation
     logged_in(user = unique, key: 'other')
     browser = logged_in(user)
