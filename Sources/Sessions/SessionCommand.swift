@@ -31,7 +31,8 @@ public final class SessionCommand: Sendable {
 
   /// Whether the command sends its normal reply even if no replica confirms the write in time. That
   /// reply has a new id, without which the session would be lost, or reports a `pending`
-  /// revocation.
+  /// revocation. With in-sync durability, `SESSION.CREATE` still fails if a promotable replica is
+  /// up but none has the write.
   public var answersUnconfirmed: Bool {
     switch kind {
     case .create, .import, .regenerate, .destroy, .kill, .logoutAll: true
