@@ -15,7 +15,9 @@ extension ScenarioRun {
       guard exchange.error != nil else { return nil }
       let situation = situation(of: exchange)
       guard !isAllowed(exchange, situation) else { return nil }
-      return Finding(.forbiddenError, "during \(situation.faults)", exchange)
+      // Later commands can forbid a retry.
+      let later = laterCommands(exchange).map { ", followed by (\($0))" }.joined()
+      return Finding(.forbiddenError, "during \(situation.faults)\(later)", exchange)
     }
   }
 

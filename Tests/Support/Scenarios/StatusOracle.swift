@@ -46,7 +46,8 @@ extension ScenarioRun {
   }
 
   private func wasEveryoneServed(during window: ClosedRange<Int64>) -> Bool {
-    let requests = overlapping(window).filter { $0.kind.storesToken || $0.kind == .read }
+    // After a slot migration, only sessions and locks may still use the source shard.
+    let requests = overlapping(window).filter { $0.kind.isTimedWrite || $0.kind == .read }
     return !requests.isEmpty
       && requests.allSatisfy { ($0.succeeded || $0.error?.code == "NOSCRIPT") && $0.waited < 500 }
   }
