@@ -9,7 +9,10 @@ package func inOrder<Item: Sendable, Answer: Sendable>(
     var answers: [(Int, Answer)] = []
     for (index, item) in items.enumerated() {
       if index >= limit, let answer = await tasks.next() { answers.append(answer) }
-      tasks.addTask { (index, await ask(item)) }
+      tasks.addTask {
+        let answer = await ask(item)
+        return (index, answer)
+      }
     }
     for await answer in tasks { answers.append(answer) }
     return answers.sorted { $0.0 < $1.0 }.map(\.1)

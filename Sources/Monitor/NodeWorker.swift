@@ -47,7 +47,8 @@ struct NodeWorker: Sendable {
     var follower = AddressFollower(address: address, configuration: configuration, group: group)
     for await _ in requests {
       do throws(ConnectionError) {
-        inbox.post(.nodeProbed(address, try await follower.probe()))
+        let identity = try await follower.probe()
+        inbox.post(.nodeProbed(address, identity))
         await follower.reauthenticate()
       } catch {
         inbox.post(.nodeFailed(address, error.failure))

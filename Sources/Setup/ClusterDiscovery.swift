@@ -20,7 +20,8 @@ struct ClusterDiscovery {
     var failures: [String] = []
     for address in target.addresses {
       do throws(SetupError) {
-        tables.append((address, try await table(at: address)))
+        let table = try await table(at: address)
+        tables.append((address, table))
         progress("  \(address): ok")
       } catch {
         guard !error.isWrongServer else { throw error }

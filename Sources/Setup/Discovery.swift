@@ -88,7 +88,8 @@ struct Discovery {
       for address in target.addresses(defaultPort: port) where tried.insert(address).inserted {
         progress("Connecting to \(address)...")
         do throws(SetupError) {
-          return (address, try await mode(of: address))
+          let mode = try await mode(of: address)
+          return (address, mode)
         } catch {
           failures.append(error.description)
           if error.isLoginRefused { isPortKnown = true }
@@ -166,7 +167,8 @@ struct Discovery {
     for address in target.addresses {
       if target.isStrayWord(address), target.adoptMaster(address, among: names) { continue }
       do throws(SetupError) {
-        answers.append((address, try await masters(at: address)))
+        let monitored = try await masters(at: address)
+        answers.append((address, monitored))
         progress("  \(address): ok")
       } catch {
         // A sentinel that is down may come back, but a Redis server never becomes one.

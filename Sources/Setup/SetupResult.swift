@@ -39,7 +39,8 @@ extension SetupRequest {
     let servers = try await discovery.run()
     let survey = Survey(
       self, sentinels: discovery.sentinels, redis: discovery.redis, target: discovery.target)
-    return (discovery, try await survey.settledFacts(about: servers, progress: progress))
+    let facts = try await survey.settledFacts(about: servers, progress: progress)
+    return (discovery, facts)
   }
 
   private func write(

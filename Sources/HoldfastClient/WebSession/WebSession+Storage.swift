@@ -11,7 +11,8 @@ extension WebSession {
       if settings.locksSessions, lock == nil, !isFinished {
         let timeout = settings.lockTimeout
         do {
-          lock = (givenID, try await store.lock(givenID, ttl: timeout, wait: timeout).token)
+          let token = try await store.lock(givenID, ttl: timeout, wait: timeout).token
+          lock = (givenID, token)
         } catch HoldfastError.noSession(let end) {
           // Only a read tells whether the id is still superseded.
           _ = try await store.load(givenID, address: address)

@@ -41,7 +41,8 @@ struct ClusterNodeWorker {
   mutating func run(_ requests: AsyncStream<ClusterProbe>) async {
     for await probe in requests {
       do throws(ConnectionError) {
-        inbox.post(.cluster(.answered(address, try await ask(probe))))
+        let reply = try await ask(probe)
+        inbox.post(.cluster(.answered(address, reply)))
         await connection.reauthenticate()
       } catch {
         connection.failed(error)
@@ -55,7 +56,8 @@ struct ClusterNodeWorker {
   mutating func survey() async -> ClusterEvent {
     defer { connection.close() }
     do throws(ConnectionError) {
-      return .answered(address, try await ask(ClusterProbe(withTopology: true)))
+      let reply = try await ask(ClusterProbe(withTopology: true))
+      return .answered(address, reply)
     } catch {
       return .failed(address, error.failure)
     }

@@ -264,6 +264,7 @@ extension TopologyMonitor {
     let connection = try await dialer.open()
     defer { connection.close() }
     let replies = try await connection.ask(commands, timeoutMilliseconds: Self.askMilliseconds)
-    return (replies, await connection.certificateEnd)
+    let certificateEnd = await connection.certificateEnd
+    return (replies, certificateEnd)
   }
 }

@@ -14,13 +14,14 @@ extension Console {
       return Self.stopping
     }
     let counts = snapshot.counts
+    let processes = await clients()
     return .fields(
       [("time-ms", .integer(snapshot.nowMilliseconds))] + snapshot.master + [
         ("clients", .count(counts.clients)),
         ("waiting", .count(counts.waiting)), ("in-flight", .count(counts.inFlight)),
         ("classes", .array(TrafficClass.allCases.map { Self.row($0, traffic) })),
         ("own-errors", Self.ownErrors(counts)),
-        ("commands", Self.commands(traffic)), ("processes", await clients()),
+        ("commands", Self.commands(traffic)), ("processes", processes),
       ])
   }
 

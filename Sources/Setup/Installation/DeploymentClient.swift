@@ -20,7 +20,10 @@ struct DeploymentClient {
       var census = Census(manifest: manifest)
       for address in census.addresses(on: hosts) {
         group.addTask {
-          do { return (address, try await answer(of: address), nil) } catch {
+          do {
+            let answer = try await answer(of: address)
+            return (address, answer, nil)
+          } catch {
             return (address, nil, (error as? ServerProbe.Failure)?.cause ?? .tls("\(error)"))
           }
         }

@@ -9,7 +9,7 @@ from .fallback import FallbackSession
 from .memory import clear_memory
 from .users import Device, Revocation
 
-__version__ = "1.2.0"
+__version__ = "1.2.1"
 __all__ = [
     "ConfigurationError", "Device", "FallbackSession", "Revocation", "RevocationEvent", "SessionConflictError",
     "SessionLimitError", "SessionUnavailableError", "clear_memory", "is_outage",

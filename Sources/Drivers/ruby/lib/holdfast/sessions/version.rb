@@ -3,6 +3,6 @@
 
 module Holdfast
   module Sessions
-    VERSION = '1.2.0'
+    VERSION = '1.2.1'
   end
 end
