@@ -35,10 +35,10 @@ struct Server {
   init(_ side: Side, at address: NodeAddress, _ probe: ServerProbe) async throws {
     self.side = side
     self.address = address
-    do throws(ServerProbe.Failure) {
+    do throws(ConnectionError) {
       connection = try await probe.beginTransfer(with: address)
     } catch {
-      throw Self.error(error.cause, side, address)
+      throw Self.error(error.failure, side, address)
     }
     writeCommands = ServerState.writeCommands(in: try await require(command("COMMAND")))
   }
@@ -46,10 +46,10 @@ struct Server {
   /// Sends a pipeline, and throws if a reply is an error that begins with none of `tolerated`.
   func ask(_ commands: [Command], tolerating tolerated: [String] = []) async throws -> [RESPValue] {
     let replies: [RESPValue]
-    do throws(ServerProbe.Failure) {
+    do throws(ConnectionError) {
       replies = try await connection.ask(commands, timeoutMilliseconds: Self.timeoutMilliseconds)
     } catch {
-      throw Self.error(error.cause, side, address)
+      throw Self.error(error.failure, side, address)
     }
     for (command, reply) in zip(commands, replies) {
       guard let text = reply.failure, !tolerated.contains(where: { text.hasPrefix($0) }) else {

@@ -38,7 +38,7 @@ struct Source {
       var reports: [Fields] = []
       var failures: [String] = []
       for sentinel in sentinels {
-        do throws(ServerProbe.Failure) {
+        do throws(ConnectionError) {
           let reply = try await probe.ask([["SENTINEL", "MASTER", name]], at: sentinel)[0]
           if let text = reply.failure {
             failures.append("  \(sentinel): \(text)")
@@ -46,7 +46,7 @@ struct Source {
             reports.append(Fields(reply))
           }
         } catch {
-          failures.append("  \(sentinel): \(error.cause.reason)")
+          failures.append("  \(sentinel): \(error.failure.reason)")
         }
       }
       guard reports.count > failures.count else {

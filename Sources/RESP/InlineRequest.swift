@@ -94,3 +94,9 @@ private func hexValue(_ byte: UInt8) -> UInt8? {
 private func isBlank(_ byte: UInt8) -> Bool {
   byte == UInt8(ascii: " ") || (0x09...0x0D).contains(byte)
 }
+
+/// Splits a line of a server's configuration file, which has the same quoting rules. A line with
+/// unbalanced quotes has no arguments, because Redis refuses to start with it.
+package func splitDirective(_ line: some StringProtocol) -> [String] {
+  (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map { String(decoding: $0, as: UTF8.self) }
+}

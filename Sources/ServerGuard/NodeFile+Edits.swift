@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 import Failover
 import Glibc
 
@@ -29,7 +30,7 @@ extension NodeFile {
   }
 
   static func isReplicaOf(_ line: Substring) -> Bool {
-    ["replicaof", "slaveof"].contains(arguments(of: line).first?.lowercased())
+    ["replicaof", "slaveof"].contains(splitDirective(line).first?.lowercased())
   }
 
   /// Sets or renews the ``GuardMark``.

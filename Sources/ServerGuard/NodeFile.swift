@@ -130,7 +130,7 @@ struct NodeFile: Sendable {
       throw GuardError("\(path) includes more than \(Self.filesMax) files. Check it for a cycle.")
     }
     for line in try Self.lines(of: file) where line.first != "#" {
-      let words = Self.arguments(of: line)
+      let words = splitDirective(line)
       guard words.count > 1 else { continue }
       let name = words[0].lowercased()
       switch name {
@@ -149,12 +149,5 @@ struct NodeFile: Sendable {
     defer { globfree(&found) }
     guard glob(pattern, 0, nil, &found) == 0 else { return [] }
     return (0..<Int(found.gl_pathc)).compactMap { found.gl_pathv[$0].map { String(cString: $0) } }
-  }
-
-  /// A line with unbalanced quotes is ignored, because Redis refuses to start with it.
-  static func arguments(of line: Substring) -> [String] {
-    (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map {
-      String(decoding: $0, as: UTF8.self)
-    }
   }
 }

@@ -34,14 +34,8 @@ struct NodeReport: Sendable {
   }
 }
 
-/// The answers of several servers to one query.
-struct Answers<Value: Sendable>: Sendable {
-  var values: [NodeAddress: Value] = [:]
-  var failures: [NodeAddress: ProbeFailure] = [:]
-
-  subscript(address: NodeAddress) -> Value? { values[address] }
-
-  /// For a stopping node that is missing from ``values``. Only a busy one is worth a long wait.
+extension Answers {
+  /// For a stopping node that is missing from `values`. Only a busy one is worth a long wait.
   func attempt(without address: NodeAddress) -> Attempt {
     switch failures[address] {
     case .timedOut?: .waiting(silence(of: address))
@@ -50,7 +44,7 @@ struct Answers<Value: Sendable>: Sendable {
     }
   }
 
-  /// Describes why a server is missing from ``values``.
+  /// Describes why a server is missing from `values`.
   func silence(of address: NodeAddress) -> String {
     guard let failure = failures[address] else { return "\(address) does not answer" }
     if case .authentication = failure {

@@ -6,54 +6,9 @@ import RESP
 
 /// Queries the nodes or the sentinels of a deployment.
 struct Servers: Sendable {
-  /// A connection that never reconnects. Sentinel closes a node's connections when it changes the
-  /// node's role, so a late command cannot override its decision.
-  struct Connection: Sendable {
-    let address: NodeAddress
-    fileprivate let transfer: ServerProbe.Transfer
-
-    func report() async throws -> NodeReport {
-      let replies = try await ask([["INFO", "server"], ["INFO", "replication"]])
-      let identity = try ServerProbe.identity(in: replies)
-      func number(_ name: StaticString) -> Int32? {
-        replies[1].infoField(name).flatMap { Int32($0) }
-      }
-      // A link that was never up shows -1 or, before Redis 6.2.2, the seconds since 1970.
-      let down = number("master_link_down_since_seconds") ?? 0
-      let wasNeverLinked = down < 0 || down > 1_000_000_000
-      let hasBeenLinked = !identity.isMaster && !wasNeverLinked
-      return NodeReport(
-        identity: identity, hasReplicated: hasBeenLinked || number("repl_backlog_histlen") != 0,
-        hasBeenLinked: hasBeenLinked,
-        linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down),
-        timeSinceContact: hasBeenLinked
-          ? .seconds(max(down, number("master_last_io_seconds_ago") ?? 0)) : nil)
-    }
-
-    /// Throws a ``GuardError`` unless the command succeeds.
-    func require(_ command: String...) async throws {
-      let name = command.prefix(2).joined(separator: " ")
-      let reason: String
-      do throws(ServerProbe.Failure) {
-        guard case .error(let text)? = try await ask([command]).first else { return }
-        reason = text
-      } catch {
-        reason = error.cause.reason
-      }
-      throw GuardError("\(name) failed on \(address): \(reason)")
-    }
-
-    func ask(_ commands: [[String]]) async throws(ServerProbe.Failure) -> [RESPValue] {
-      try await transfer.ask(
-        commands.map { $0.map { Array($0.utf8) } }, timeoutMilliseconds: timeoutMilliseconds)
-    }
-  }
-
   private static let timeoutMilliseconds: Int64 = 1000
   /// How often a handover checks its progress.
   static let pollInterval = Duration.milliseconds(10)
-  /// Bounds the connections of one query.
-  private static let countMax = 256
 
   private(set) var probe: ServerProbe
   /// Connects without a login.
@@ -81,43 +36,16 @@ struct Servers: Sendable {
     return nil
   }
 
-  func connect(to address: NodeAddress) async throws -> Connection {
-    do throws(ServerProbe.Failure) {
-      return try await open(address)
+  func connect(to address: NodeAddress) async throws -> ServerLink {
+    do throws(ConnectionError) {
+      return try await probe.link(to: address)
     } catch {
-      throw GuardError("cannot connect to \(address): \(error.cause.reason)")
+      throw GuardError("cannot connect to \(address): \(error.failure.reason)")
     }
-  }
-
-  func connect(to addresses: [NodeAddress]) async -> Answers<Connection> {
-    await each(addresses) { try await open($0) }
   }
 
   func reports(of addresses: [NodeAddress]) async -> Answers<NodeReport> {
-    await each(addresses) { try await open($0).report() }
-  }
-
-  func open(_ address: NodeAddress) async throws(ServerProbe.Failure) -> Connection {
-    Connection(address: address, transfer: try await probe.beginTransfer(with: address))
-  }
-
-  /// Runs a query concurrently, so that dead hosts cost one timeout together.
-  func each<Value>(
-    _ addresses: [NodeAddress], _ query: @escaping @Sendable (NodeAddress) async throws -> Value
-  ) async -> Answers<Value> {
-    let distinct = addresses.distinct
-    let results: [(Value?, ProbeFailure?)] = await inOrder(distinct, limit: Self.countMax) {
-      do {
-        return (try await query($0), nil)
-      } catch {
-        return (nil, (error as? ServerProbe.Failure)?.cause ?? .malformed("\(error)"))
-      }
-    }
-    var answers = Answers<Value>()
-    for (address, result) in zip(distinct, results) {
-      (answers.values[address], answers.failures[address]) = result
-    }
-    return answers
+    await Answers(of: addresses) { try await probe.link(to: $0).report() }
   }
 
   /// Queries the seeds, and then the other servers that their answers mention.
@@ -125,16 +53,35 @@ struct Servers: Sendable {
     from seeds: [NodeAddress], peers: (Value) -> [NodeAddress],
     _ query: @escaping @Sendable (NodeAddress) async throws -> Value
   ) async -> Answers<Value> {
-    let first = await each(seeds, query)
-    var all = await each(Array(Set(first.values.values.flatMap(peers)).subtracting(seeds)), query)
+    let first = await Answers(of: seeds, query)
+    var all = await Answers(
+      of: Array(Set(first.values.values.flatMap(peers)).subtracting(seeds)), query)
     all.values.merge(first.values) { $1 }
     all.failures.merge(first.failures) { $1 }
     return all
   }
 }
 
-extension Servers.Connection {
+extension ServerLink {
   private static let catchUpTime = Duration.milliseconds(100)
+
+  func report() async throws -> NodeReport {
+    let replies = try await ask([["INFO", "server"], ["INFO", "replication"]])
+    let identity = try ServerProbe.identity(in: replies)
+    func number(_ name: StaticString) -> Int32? {
+      replies[1].infoField(name).flatMap { Int32($0) }
+    }
+    // A link that was never up shows -1 or, before Redis 6.2.2, the seconds since 1970.
+    let down = number("master_link_down_since_seconds") ?? 0
+    let wasNeverLinked = down < 0 || down > 1_000_000_000
+    let hasBeenLinked = !identity.isMaster && !wasNeverLinked
+    return NodeReport(
+      identity: identity, hasReplicated: hasBeenLinked || number("repl_backlog_histlen") != 0,
+      hasBeenLinked: hasBeenLinked,
+      linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down),
+      timeSinceContact: hasBeenLinked
+        ? .seconds(max(down, number("master_last_io_seconds_ago") ?? 0)) : nil)
+  }
 
   /// Whether this replica promptly has all that its master had in `master`'s report.
   func catchesUp(with master: NodeIdentity) async -> Bool {

@@ -37,11 +37,11 @@ struct Prober: Sendable {
     _ commands: [[String]] = [], at address: NodeAddress
   ) async throws(SetupError) -> (hello: [String: RESPValue], replies: [RESPValue]) {
     let replies: [RESPValue]
-    do throws(ServerProbe.Failure) {
+    do throws(ConnectionError) {
       replies = try await probe.ask([["HELLO", "2"]] + commands, at: map.reachable(address))
     } catch {
-      if case .authentication(let text) = error.cause { throw refusal(text, at: address) }
-      throw SetupError("\(address): \(advice(error.cause))")
+      if case .authentication(let text) = error.failure { throw refusal(text, at: address) }
+      throw SetupError("\(address): \(advice(error.failure))")
     }
     if case .error(let text)? = replies.first { throw refusal(text, at: address) }
     return (replies.first?.dictionary ?? [:], Array(replies.dropFirst()))

@@ -11,8 +11,8 @@ import Resolver
 import TLSClient
 
 /// Why a connection gave no answer.
-struct ConnectionError: Error {
-  let failure: ProbeFailure
+package struct ConnectionError: Error {
+  package let failure: ProbeFailure
   /// Whether the server had closed the connection, as in a restart, so that a retry may succeed.
   var isClosed = false
   /// Whether this is an earlier error that was repeated without contacting the server.

@@ -7,11 +7,6 @@ import Resolver
 
 /// Queries and transfers to a sentinel or a Redis node, over the monitor's kind of connection.
 package struct ServerProbe: Sendable {
-  /// Why the server could not be queried.
-  package struct Failure: Error {
-    package let cause: ProbeFailure
-  }
-
   /// A connection for bulk transfers, with binary arguments and replies as large as Redis allows.
   package final class Transfer: Sendable {
     private let connection: RESPConnection
@@ -23,17 +18,13 @@ package struct ServerProbe: Sendable {
     /// Sends the commands as one pipeline and returns their replies. Error replies are values.
     package func ask(
       _ commands: [[[UInt8]]], timeoutMilliseconds: Int64
-    ) async throws(Failure) -> [RESPValue] {
+    ) async throws(ConnectionError) -> [RESPValue] {
       guard !commands.isEmpty else { return [] }
       var request: [UInt8] = []
       for command in commands { request.writeCommand(command) }
-      do throws(ConnectionError) {
-        return try await connection.ask(
-          encoded: request, replyCount: commands.count, hasPassword: false,
-          timeoutMilliseconds: timeoutMilliseconds)
-      } catch {
-        throw Failure(cause: error.failure)
-      }
+      return try await connection.ask(
+        encoded: request, replyCount: commands.count, hasPassword: false,
+        timeoutMilliseconds: timeoutMilliseconds)
     }
   }
 
@@ -42,7 +33,7 @@ package struct ServerProbe: Sendable {
   /// Where to connect for a name, without DNS. TLS still verifies the name.
   package var endpoints: [NodeAddress: SocketAddress] = [:]
 
-  let credentials: Credentials?
+  package var credentials: Credentials?
   private let tls: TLS?
   private let names: NameResolver
 
@@ -59,45 +50,27 @@ package struct ServerProbe: Sendable {
   /// Connects, authenticates and returns one reply for each command. Error replies are values.
   package func ask(
     _ commands: [[String]], at address: NodeAddress
-  ) async throws(Failure) -> [RESPValue] {
-    do throws(ConnectionError) {
-      let connection = try await connect(to: address, limits: RESPConnection.monitorLimits)
-      defer { connection.close() }
-      return try await connection.ask(commands, timeoutMilliseconds: timeoutMilliseconds)
-    } catch {
-      throw Failure(cause: error.failure)
-    }
-  }
-
-  /// Reads what a sentinel knows about a master, its replicas and the other sentinels.
-  package func poll(sentinel address: NodeAddress, masterName: String) async throws(Failure)
-    -> SentinelPoll
-  {
-    let commands = SentinelPoll.commands(masterName: masterName, withLists: true)
-    let replies = try await ask(SentinelPoll.handshake + commands, at: address)
-    do throws(ConnectionError) {
-      return try SentinelPoll(address: address, replies: replies)
-    } catch {
-      throw Failure(cause: error.failure)
-    }
+  ) async throws(ConnectionError) -> [RESPValue] {
+    let connection = try await connect(to: address, limits: RESPConnection.monitorLimits)
+    defer { connection.close() }
+    return try await connection.ask(commands, timeoutMilliseconds: timeoutMilliseconds)
   }
 
   /// Parses the replies to `INFO server` and `INFO replication`.
-  package static func identity(in replies: [RESPValue]) throws(Failure) -> NodeIdentity {
-    do throws(ConnectionError) {
-      return try NodeIdentity(replies: replies)
-    } catch {
-      throw Failure(cause: error.failure)
-    }
+  package static func identity(in replies: [RESPValue]) throws(ConnectionError) -> NodeIdentity {
+    try NodeIdentity(replies: replies)
   }
 
   /// Opens an authenticated connection, which closes when it is released.
-  package func beginTransfer(with address: NodeAddress) async throws(Failure) -> Transfer {
-    do throws(ConnectionError) {
-      return Transfer(try await connect(to: address, limits: ScanLimits()))
-    } catch {
-      throw Failure(cause: error.failure)
-    }
+  package func beginTransfer(with address: NodeAddress) async throws(ConnectionError) -> Transfer {
+    Transfer(try await connect(to: address, limits: ScanLimits()))
+  }
+
+  /// Opens an authenticated link. Its replies can be large, as that of `CLIENT LIST` is.
+  package func link(to address: NodeAddress) async throws(ConnectionError) -> ServerLink {
+    ServerLink(
+      address, try await connect(to: address, limits: ScanLimits()),
+      timeoutMilliseconds: timeoutMilliseconds)
   }
 
   func connect(

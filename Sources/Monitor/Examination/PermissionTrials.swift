@@ -79,7 +79,8 @@ extension ServerProbe {
   package enum HandoverRole: Sendable { case sentinel, node, clusterNode }
 
   /// The ACL rules that this login lacks for a guard's start and handover.
-  package func missingRules(at address: NodeAddress, as role: HandoverRole) async throws(Failure)
+  package func missingRules(at address: NodeAddress, as role: HandoverRole)
+    async throws(ConnectionError)
     -> [String]
   {
     let needed: [Permission] =
@@ -92,6 +93,6 @@ extension ServerProbe {
       }
     return try await PermissionTrials.deniedPermissions(
       of: needed, user: credentials?.username ?? "default"
-    ) { (commands) async throws(Failure) in try await ask(commands, at: address) }.rules
+    ) { (commands) async throws(ConnectionError) in try await ask(commands, at: address) }.rules
   }
 }

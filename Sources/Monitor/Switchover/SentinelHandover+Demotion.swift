@@ -61,7 +61,10 @@ extension SentinelHandover {
       {
         try? await pause()
       }
-      if let poll = try? await link.poll(site.masterName), let named = poll.master {
+      if let poll = try? await link.poll(
+        site.masterName, timeoutMilliseconds: TopologyMonitor.askMilliseconds),
+        let named = poll.master
+      {
         let isSeen = named != facts.leader.master
         let selected = poll.replicas?.first { $0.flags.contains(.promoted) }?.address
         if case .requested = progress, let selected {

@@ -176,7 +176,8 @@ package struct SentinelHandover: Sendable {
     }
     facts.otherSentinels = facts.otherSentinels.map { polls[$0.address] ?? $0 }
     do throws(ConnectionError) {
-      facts.leader = try await leader.poll(site.masterName)
+      facts.leader = try await leader.poll(
+        site.masterName, timeoutMilliseconds: TopologyMonitor.askMilliseconds)
     } catch {
       throw FailoverRefusal("\(leader.address) does not answer (\(error.failure.reason))")
     }
@@ -203,19 +204,8 @@ package struct SentinelHandover: Sendable {
         [["SENTINEL", "FAILOVER", "no such master"]],
         timeoutMilliseconds: ServerLinks.replyMilliseconds)
       denial = SentinelHandover.denial(trial[0]).map { "\(address): \($0)" }
-      poll = try await link.poll(site.masterName)
+      poll = try await link.poll(
+        site.masterName, timeoutMilliseconds: TopologyMonitor.askMilliseconds)
     }
-  }
-}
-
-extension ServerLink {
-  func poll(_ masterName: String, timeoutMilliseconds: Int64 = TopologyMonitor.askMilliseconds)
-    async throws(ConnectionError) -> SentinelPoll
-  {
-    let commands = SentinelPoll.commands(masterName: masterName, withLists: true)
-    let replies = try await ask(
-      SentinelPoll.handshake + commands,
-      timeoutMilliseconds: timeoutMilliseconds)
-    return try SentinelPoll(address: address, replies: replies)
   }
 }

@@ -83,8 +83,8 @@ extension NodeGuard {
 extension Servers {
   /// A server that is down is no problem of the guard's, while most nodes answer.
   func problems(at addresses: [NodeAddress], as role: ServerProbe.HandoverRole) async -> [String] {
-    let answers: Answers<[String]> = await each(addresses) {
-      if role != .sentinel { _ = try await open($0).report() }
+    let answers: Answers<[String]> = await Answers(of: addresses) {
+      if role != .sentinel { _ = try await probe.link(to: $0).report() }
       return try await probe.missingRules(at: $0, as: role)
     }
     let areTooFew = role != .sentinel && answers.values.count <= answers.failures.count

@@ -53,12 +53,12 @@ struct ClusterGuard: GuardedTopology {
       !survey.isAnswering(survey.own), survey.replicas.contains(replica)
     else { throw GuardError("\(replica) is not a replica of the stopped master \(master)") }
     let connection = try await nodes.connect(to: replica)
-    try await connection.require("CLUSTER", "FAILOVER", "FORCE")
+    try await connection.require(["CLUSTER", "FAILOVER", "FORCE"])
     if !survey.hasMajority {
       // The failed election raises the epoch. On older servers, a restarted replica has its
       // master's epoch, which a takeover alone would keep if it is the highest.
       try await Task.sleep(for: Self.electionStartTime)
-      try await connection.require("CLUSTER", "FAILOVER", "TAKEOVER")
+      try await connection.require(["CLUSTER", "FAILOVER", "TAKEOVER"])
     }
     _ = try await waitForReplacement(survey, until: .now + Self.failoverTime)
   }
@@ -98,7 +98,7 @@ struct ClusterGuard: GuardedTopology {
       guard let replica = try? await nodes.connect(to: successor),
         await replica.catchesUp(with: master)
       else { continue }
-      try await replica.require("CLUSTER", "FAILOVER")
+      try await replica.require(["CLUSTER", "FAILOVER"])
       guard try await waitForReplacement(survey, until: min(deadline, .now + Self.failoverTime))
       else { return .waiting("not all nodes report replica \(successor) as the new master") }
       try await Task.sleep(for: Self.drainTime)
@@ -113,7 +113,7 @@ struct ClusterGuard: GuardedTopology {
   {
     repeat {
       try await Task.sleep(for: Servers.pollInterval * 10)
-      let tables = await nodes.each(Array(survey.tables.keys), table).values.values
+      let tables = await Answers(of: Array(survey.tables.keys), table).values.values
       if !tables.isEmpty, tables.allSatisfy(survey.isReplaced) { return true }
     } while .now < deadline
     return false
@@ -123,7 +123,7 @@ struct ClusterGuard: GuardedTopology {
     let known: [NodeAddress] =
       try file.savedTable(usesTLS: usesTLS)?.nodes.compactMap(\.address) ?? seeds
     let problems = await nodes.problems(at: known, as: .clusterNode)
-    guard problems.isEmpty, await nodes.each(known, table).values.isEmpty else { return problems }
+    guard problems.isEmpty, await Answers(of: known, table).values.isEmpty else { return problems }
     return ["No node answers CLUSTER NODES. Grant +cluster|nodes to the guard's user."]
   }
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 import Glibc
 
 /// The files from which a node loads its data.
@@ -22,7 +23,7 @@ struct DataFiles {
     snapshotPath = node.inDataDirectory(node["dbfilename"] ?? "dump.rdb")
     manifestPath = "\(directory)/\(name).manifest"
     let parts: [String] = ((try? NodeFile.lines(of: manifestPath)) ?? []).compactMap { line in
-      let words = NodeFile.arguments(of: line)
+      let words = splitDirective(line)
       func value(_ key: String) -> String? { words.drop { $0 != key }.dropFirst().first }
       return value("type") == "h" ? nil : value("file").map { "\(directory)/\($0)" }
     }

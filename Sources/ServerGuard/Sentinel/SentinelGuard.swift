@@ -63,7 +63,7 @@ struct SentinelGuard: GuardedTopology {
       let endpoints = file.localEndpoints(usesTLS: usesTLS)
       let direct = await nodes.bypassingDNS(for: master, through: endpoints) {
         // During a failover, the leader still has the old master's ID.
-        let node = try await $0.open(master).report().identity
+        let node = try await $0.probe.link(to: master).report().identity
         return node.isMaster && ids.allSatisfy { $0 == node.runID } && !ids.isEmpty
       }
       local.nodes = direct ?? nodes
@@ -146,7 +146,7 @@ struct SentinelGuard: GuardedTopology {
   }
 
   @Sendable private func poll(_ sentinel: NodeAddress) async throws -> SentinelPoll {
-    try await sentinels.probe.poll(sentinel: sentinel, masterName: masterName)
+    try await sentinels.probe.link(to: sentinel).poll(masterName)
   }
 
   private func survey() async -> SentinelSurvey {
@@ -156,6 +156,6 @@ struct SentinelGuard: GuardedTopology {
 
   /// Asks only the sentinels that have answered, so that a dead one causes no delay.
   private func update(_ survey: SentinelSurvey) async -> SentinelSurvey {
-    SentinelSurvey(await sentinels.each(survey.polls.map(\.address), poll))
+    SentinelSurvey(await Answers(of: survey.polls.map(\.address), poll))
   }
 }

@@ -8,11 +8,11 @@ extension Servers {
   func peers(_ addresses: [NodeAddress], markAt location: MarkLocation?) async
     -> [NodeAddress: Peer]
   {
-    let answers: Answers<Peer> = await each(addresses) { address in
+    let answers: Answers<Peer> = await Answers(of: addresses) { address in
       do {
-        return .running(try await open(address).startReport(markAt: location))
-      } catch let failure as ServerProbe.Failure {
-        guard let beacon = await beacon(at: address, after: failure.cause) else { throw failure }
+        return .running(try await probe.link(to: address).startReport(markAt: location))
+      } catch let error as ConnectionError {
+        guard let beacon = await beacon(at: address, after: error.failure) else { throw error }
         return .waiting(beacon)
       }
     }
@@ -35,7 +35,7 @@ extension Servers {
   }
 }
 
-extension Servers.Connection {
+extension ServerLink {
   /// In milliseconds since 1970, on the replica's clock.
   private func lastPongOfMaster() async throws -> Int64? {
     let text = try await ask([["CLUSTER", "NODES"]]).first?.text ?? ""
@@ -46,20 +46,17 @@ extension Servers.Connection {
 
   fileprivate func startReport(markAt location: MarkLocation?) async throws -> NodeReport {
     var report = try await report()
-    // Loading is checked first, so that a load that ends between the replies is not missed.
+    (report.isLoading, report.hasData) = try await dataState()
     let replies = try await ask([
-      ["INFO", "persistence"], ["INFO", "keyspace"], ["CONFIG", "GET", GuardMark.parameter],
-      ["INFO", "server"], ["INFO", "cluster"],
+      ["CONFIG", "GET", GuardMark.parameter], ["INFO", "server"], ["INFO", "cluster"],
     ])
-    report.isLoading = replies[0].infoField("loading") != "0"
-    report.hasData = report.isLoading || replies[1].text?.contains("keys=") != false
-    let title = replies[2].elements?.last?.text ?? ""
-    let clock = replies[3].infoField("server_time_usec").flatMap { Int64($0) } ?? 0
+    let title = replies[0].elements?.last?.text ?? ""
+    let clock = replies[1].infoField("server_time_usec").flatMap { Int64($0) } ?? 0
     let start = clock / 1_000_000 - report.identity.uptimeMilliseconds / 1000
     if title.contains(NodeFile.successorMark), GuardMark.isCurrent(in: title, startedAt: start) {
       report.markAsSuccessor()
     }
-    let isCluster = replies[4].infoField("cluster_enabled") == "1"
+    let isCluster = replies[2].infoField("cluster_enabled") == "1"
     if isCluster, report.hasBeenLinked, let pong = try await lastPongOfMaster(), pong > 0 {
       report.masterSilence = max(.zero, .microseconds(clock) - .milliseconds(pong))
     }

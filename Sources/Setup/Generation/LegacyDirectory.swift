@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 import Doctor
 import Failover
 import Settings
@@ -27,7 +28,7 @@ enum LegacyDirectory {
         ? bundle[server].arguments(of: "requirepass")
         : bundle[server].arguments(of: "user \(account.user)").filter { $0.hasPrefix(">") }
           .map { String($0.dropFirst()) }
-      guard found.count == 1, ServerFile.words(found[0]) == found else {
+      guard found.count == 1, splitDirective(found[0]) == found else {
         throw SetupError(
           "\(path)/\(hosts[0])\(server.path) must have the current password of \(account.user), "
             + "in clear text and without spaces or quotes.")
@@ -74,7 +75,7 @@ enum LegacyDirectory {
   /// Unlike the current rules, these revoke nothing that an operator has granted on the servers.
   private static func addedRules(on server: Server, isCluster: Bool) -> [String: String] {
     guard server != .sentinel else { return ["holdfast": "+sentinel|set"] }
-    let current = ServerFile.words(Doctor.userRules)
+    let current = splitDirective(Doctor.userRules)
     let commands = current.filter { $0.hasPrefix("+") && $0 != "+@all" } + ["+memory"]
     // Outside a selector, Redis rejects a channel pattern for a user who has all channels.
     let channels = current.filter { $0.hasPrefix("&") }.joined(separator: " ")

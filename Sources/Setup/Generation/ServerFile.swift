@@ -31,7 +31,7 @@ struct ServerFile {
 
   /// What follows the key in its last line.
   func arguments(of key: String) -> [String] {
-    Array(Self.words(lines(of: key).last ?? "").dropFirst(Self.words(key).count))
+    Array(splitDirective(lines(of: key).last ?? "").dropFirst(splitDirective(key).count))
   }
 
   /// Replaces a key's last line, or else its commented example, or else appends a line.
@@ -66,12 +66,6 @@ struct ServerFile {
 
   /// A server rewrites the rule `>PASSWORD` as `#HASH`.
   static func isPassword(_ rule: String) -> Bool { rule.hasPrefix(">") || rule.hasPrefix("#") }
-
-  static func words(_ line: String) -> [String] {
-    (Array(line.utf8).withUnsafeBytes(splitInline) ?? []).map {
-      String(decoding: $0, as: UTF8.self)
-    }
-  }
 
   private static func key(_ line: String) -> String? {
     guard !line.hasPrefix("#") else { return nil }

@@ -10,55 +10,59 @@ struct DeploymentClient {
   /// Redis does not show which password a client used, so each app host records its generation.
   private static let receiptPrefix = "holdfast:passwords:"
   private static let receiptSeconds = 30 * 86_400
+  private static let commandMilliseconds: Int64 = 15_000
 
-  let manifest: Manifest
-  /// Nil without TLS.
-  let authorityFile: String?
+  private var manifest: Manifest
+  private let remote: ServerProbe
+  private let local: ServerProbe
+
+  /// - Parameter authorityFile: Nil without TLS.
+  init(manifest: Manifest, authorityFile: String?) throws(SetupError) {
+    self.manifest = manifest
+    var tls = Settings().redis.tls
+    (tls.enabled, tls.caFile) = (authorityFile != nil, authorityFile)
+    remote = try ServerAccess.probe(nil, tls, [])
+    // This connection stays on the host, and must be able to replace an expired certificate.
+    tls.verify = .none
+    local = try ServerAccess.probe(nil, tls, [])
+  }
 
   func census(of hosts: [String]) async -> Census {
-    await withTaskGroup(of: (NodeAddress, Census.Answer?, ProbeFailure?).self) { group in
-      var census = Census(manifest: manifest)
-      for address in census.addresses(on: hosts) {
-        group.addTask {
-          do {
-            let answer = try await answer(of: address)
-            return (address, answer, nil)
-          } catch {
-            return (address, nil, (error as? ServerProbe.Failure)?.cause ?? .tls("\(error)"))
-          }
-        }
-      }
-      for await (address, answer, failure) in group {
-        (census.answers[address], census.failures[address]) = (answer, failure)
-      }
-      return census
-    }
+    var census = Census(manifest: manifest)
+    let answers = await Answers(of: census.addresses(on: hosts), answer)
+    (census.answers, census.failures) = (answers.values, answers.failures)
+    return census
   }
 
   /// Returns an error reply as a value.
   func ask(_ command: [String], at address: NodeAddress) async throws -> RESPValue {
-    do {
-      let transfer = try await login(at: address).probe.beginTransfer(with: address)
-      return try await transfer.ask([command.map { Array($0.utf8) }], timeoutMilliseconds: 15_000)[
-        0]
-    } catch let failure as ServerProbe.Failure {
-      throw SetupError("Cannot reach \(address): \(failure.cause.reason).")
+    try await withLink(to: address) {
+      try await $0.ask([command], timeoutMilliseconds: Self.commandMilliseconds)[0]
     }
   }
 
   @discardableResult
   func require(_ command: [String], at address: NodeAddress) async throws -> RESPValue {
-    let reply = try await ask(command, at: address)
-    guard case .error(let text) = reply else { return reply }
-    throw SetupError("\(command.prefix(2).joined(separator: " ")) failed on \(address): \(text)")
+    try await withLink(to: address) {
+      try await $0.require(command, timeoutMilliseconds: Self.commandMilliseconds)
+    }
+  }
+
+  private func withLink(to address: NodeAddress, _ body: (ServerLink) async throws -> RESPValue)
+    async throws -> RESPValue
+  {
+    do {
+      return try await body(login(at: address).link)
+    } catch let error as ConnectionError {
+      throw SetupError("Cannot reach \(address): \(error.failure.reason).")
+    }
   }
 
   /// Whether a server has dropped this generation.
   func isRejected(generation: Int) async -> Bool {
-    var earlier = manifest
-    earlier.passwords = manifest.passwords.mapValues { [$0[generation]] }
-    let client = DeploymentClient(manifest: earlier, authorityFile: authorityFile)
-    return await client.census(of: manifest.hosts).mismatch != nil
+    var earlier = self
+    earlier.manifest.passwords = manifest.passwords.mapValues { [$0[generation]] }
+    return await earlier.census(of: manifest.hosts).mismatch != nil
   }
 
   /// Tells the servers which generation this app host uses.
@@ -103,26 +107,23 @@ struct DeploymentClient {
   }
 
   private func answer(of address: NodeAddress) async throws -> Census.Answer {
-    let (probe, newest) = try await login(at: address)
+    let (link, newest) = try await login(at: address)
     var answer = Census.Answer(passwords: .init(newest: newest))
     guard address.port != Server.sentinel.port else {
-      answer.poll = try await probe.poll(sentinel: address, masterName: Blueprint.masterName)
+      answer.poll = try await link.poll(Blueprint.masterName)
       return answer
     }
-    let sections = ["server", "replication", "persistence", "keyspace"].map { ["INFO", $0] }
-    let replies = try await probe.ask(
-      sections + (manifest.isCluster ? [["CLUSTER", "NODES"]] : []), at: address)
-    answer.node = try ServerProbe.identity(in: Array(replies.prefix(2)))
-    answer.hasData =
-      replies[2].infoField("loading") != "0" || replies[3].text?.contains("keys=") != false
+    answer.node = try ServerProbe.identity(
+      in: await link.ask([["INFO", "server"], ["INFO", "replication"]]))
+    answer.hasData = try await link.dataState().hasData
     if manifest.isCluster {
-      answer.table = ClusterNodeTable(
-        replies[4].text ?? "", from: address, usesTLS: authorityFile != nil)
+      let text = try await link.ask([["CLUSTER", "NODES"]])[0].text
+      answer.table = ClusterNodeTable(text ?? "", from: address, usesTLS: manifest.usesTLS)
     }
     guard manifest.host != nil else { return answer }
-    let secrets = try await probe.ask(
-      [["ACL", "GETUSER", Manifest.Account.admin.user], ["CONFIG", "GET", "masterauth"]],
-      at: address)
+    let secrets = try await link.ask([
+      ["ACL", "GETUSER", Manifest.Account.admin.user], ["CONFIG", "GET", "masterauth"],
+    ])
     let hashes = secrets[0].elements?.drop { $0.text != "passwords" }.dropFirst().first?.elements
     let oldest = max(0, newest + 1 - max(1, hashes?.count ?? 1))
     let used = manifest.passwords[.replica]?.firstIndex { $0 == secrets[1].elements?.last?.text }
@@ -132,24 +133,19 @@ struct DeploymentClient {
   }
 
   /// Finds the newest generation that a server accepts.
-  private func login(at address: NodeAddress) async throws -> (probe: ServerProbe, generation: Int)
-  {
+  private func login(at address: NodeAddress) async throws -> (link: ServerLink, generation: Int) {
     let accounts = manifest.host == nil ? Manifest.Account.ofApps : [.admin, .sentinelAdmin]
     let account = accounts[address.port == Server.sentinel.port ? 1 : 0]
-    var tls = Settings().redis.tls
-    (tls.enabled, tls.caFile) = (authorityFile != nil, authorityFile)
-    // This connection stays on the host, and must be able to replace an expired certificate.
-    if address.host == manifest.host { tls.verify = .none }
+    var probe = address.host == manifest.host ? local : remote
     var generation = manifest.newestGeneration
     while true {
-      let login = Credentials(
+      probe.credentials = Credentials(
         username: account.user, password: manifest.password(account, generation))
-      let probe = try ServerAccess.probe(login, tls, [])
-      do throws(ServerProbe.Failure) {
-        _ = try await probe.beginTransfer(with: address)
-        return (probe, generation)
+      do throws(ConnectionError) {
+        let link = try await probe.link(to: address)
+        return (link, generation)
       } catch {
-        guard case .authentication = error.cause, generation > 0 else { throw error }
+        guard case .authentication = error.failure, generation > 0 else { throw error }
         generation -= 1
       }
     }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 import Doctor
 
 /// A directive that has changed in a generated file since the last installation. Only these are
@@ -45,11 +46,11 @@ struct DirectiveChange {
     return changes.filter { $0.user != admin } + changes.filter { $0.user == admin }
   }
 
-  private var user: String? { key.hasPrefix("user ") ? ServerFile.words(key).last : nil }
+  private var user: String? { key.hasPrefix("user ") ? splitDirective(key).last : nil }
 
   /// The command for a running node; nil if the node must restart.
   var command: [String]? {
-    let words = lines.map(ServerFile.words)
+    let words = lines.map(splitDirective)
     guard let last = words.last, let name = last.first, !Self.startupKeys.contains(key) else {
       return nil
     }

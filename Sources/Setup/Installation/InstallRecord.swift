@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RESP
 
 /// A host's copy of what was installed on it, which tells the generated directory's changes from
 /// those of the servers and the operator.
@@ -27,7 +28,7 @@ struct InstallRecord {
 
   /// The files that are in place, but that the services may not have loaded.
   var pending: Set<String> {
-    Set(ServerFile.words((try? FileTree.read("\(directory)/pending")) ?? ""))
+    Set(splitDirective((try? FileTree.read("\(directory)/pending")) ?? ""))
   }
 
   func save(pending: Set<String>) throws(SetupError) {

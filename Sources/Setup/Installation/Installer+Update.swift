@@ -65,7 +65,7 @@ extension Installer {
   }
 
   private func requireNoUnencryptedServer() async throws {
-    let census = await DeploymentClient(manifest: manifest, authorityFile: nil)
+    let census = try await DeploymentClient(manifest: manifest, authorityFile: nil)
       .census(of: manifest.hosts)
     guard let address = census.answers.keys.first else { return }
     throw SetupError(

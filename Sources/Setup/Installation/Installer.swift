@@ -36,7 +36,7 @@ package struct Installer {
     bundle = try HostBundle(directory: source, host: manifest.host, in: manifest)
     host = DebianHost(programs: programs, hosts: manifest.hosts)
     record = InstallRecord(of: bundle, from: source)
-    client = DeploymentClient(
+    client = try DeploymentClient(
       manifest: manifest, authorityFile: manifest.usesTLS ? source + bundle.authorityPath : nil)
     (self.isForced, self.log) = (isForced, log)
   }
