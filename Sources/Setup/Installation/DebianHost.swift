@@ -16,11 +16,13 @@ struct DebianHost {
 
   func isActive(_ unit: String) throws -> Bool { try property("ActiveState", of: unit) == "active" }
 
-  func require(units: [String], address: String?) throws {
+  func require(units: [String]) throws {
     for unit in units where try property("LoadState", of: unit) != "loaded" {
       throw SetupError("The unit \(unit) is missing. Install its package first.")
     }
-    guard let address else { return }
+  }
+
+  func require(address: String) throws {
     let own = try programs.require(["hostname", "-I"]).split(whereSeparator: \.isWhitespace)
     guard own.contains(address[...]) else {
       throw SetupError("These files are for the host \(address).")

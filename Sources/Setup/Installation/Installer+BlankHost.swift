@@ -4,16 +4,11 @@ import Failover
 // The first installation on a host, in a new deployment or a running one.
 extension Installer {
   mutating func setUpBlankHost() async throws {
-    if !servers.isEmpty { try host.requireNoData() }
-    var census = try await checkedCensus(
-      of: otherHosts, allowsMismatch: isForced && servers.isEmpty)
-    if let own = bundle.host, case .wait = census.entry(of: own) {
-      census = try await wait(for: otherHosts, limit: Self.failoverTime) { census in
-        // Servers that fall silent now do not make this a new deployment.
-        if case .wait(let reason) = census.entry(of: own) { return reason }
-        return census.masters == nil ? "the other servers have stopped answering" : nil
+    let census =
+      switch role {
+      case .app: try await checkedCensus(of: otherHosts, allowsMismatch: isForced)
+      case .server(let own): try await censusForNewServer(at: own)
       }
-    }
     let stage = PasswordStage.next(
       after: nil, newest: manifest.newestGeneration,
       servers: census.answers.values.map(\.passwords),
@@ -23,9 +18,9 @@ extension Installer {
 
     try record.begin()
     try begin(at: stage)
-    if servers.isEmpty {
-      try host.systemctl("stop", Self.daemonUnit)
-    } else {
+    switch role {
+    case .app: try host.systemctl("stop", Self.daemonUnit)
+    case .server:
       // The packages' servers could overwrite the new files, or start with half of them at a boot.
       try host.systemctl("disable", "--now", Server.packaged.unit, units: units)
     }
@@ -44,6 +39,18 @@ extension Installer {
     try checkFiles()
     try record.finish()
     try await finish(at: stage, masters: census.masters)
+  }
+
+  /// Waits for the failover if this host replaces a master's.
+  private func censusForNewServer(at own: String) async throws -> Census {
+    try host.requireNoData()
+    let census = try await checkedCensus(of: otherHosts, allowsMismatch: false)
+    guard case .wait = census.entry(of: own) else { return census }
+    return try await wait(for: otherHosts, limit: Self.failoverTime) { census in
+      // Servers that fall silent now do not make this a new deployment.
+      if case .wait(let reason) = census.entry(of: own) { return reason }
+      return census.masters == nil ? "the other servers have stopped answering" : nil
+    }
   }
 }
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
-import RESP
 
 // A further installation, which applies what has changed in the generated directory.
 extension Installer {
@@ -27,21 +26,13 @@ extension Installer {
 
     try begin(at: stage)
     // The guard's file disagrees with the nodes' until those have TLS too.
-    try put(files, isChecked: !addsTLS || servers.isEmpty)
+    try put(files, isChecked: !addsTLS || role == .app)
     try record.save(pending: pending)
     for (path, text) in staticFiles { try record.save(text, as: path) }
-    // A restarted sentinel could not connect to a node whose certificate has expired.
-    if renews { try await reloadCertificates() }
-    for (server, changes) in zip(servers, changes) {
-      try host.createDataDirectory(of: server)
-      guard !changes.isEmpty || renews else { continue }
-      if try await !applyWhileRunning(changes, to: server) {
-        try await restart(server, with: changes, waits: census.masters != nil)
-      }
-    }
-    if servers.isEmpty, !pending.isEmpty, try host.isActive(Self.daemonUnit) {
-      let needsRestart = !pending.allSatisfy(isCredential)
-      try host.systemctl(needsRestart ? "restart" : "reload", Self.daemonUnit)
+    switch role {
+    case .app: try reloadDaemon(for: pending)
+    case .server(let own):
+      try await reconfigureServers(on: own, changes, renews: renews, waits: census.masters != nil)
     }
     for (path, text) in bundle.files { try record.save(text, as: path) }
     try record.save(pending: [])
@@ -55,13 +46,9 @@ extension Installer {
       }
   }
 
-  private func reloadCertificates() async throws {
-    guard let own = bundle.host else { return }
-    for node in servers where try node != .sentinel && host.isActive(node.unit) {
-      // Redis then rereads all of its TLS files.
-      try await client.require(
-        ["CONFIG", "SET", "tls-cert-file", HostBundle.certificatePath], at: node.address(on: own))
-    }
+  private func reloadDaemon(for paths: Set<String>) throws {
+    guard !paths.isEmpty, try host.isActive(Self.daemonUnit) else { return }
+    try host.systemctl(paths.allSatisfy(isCredential) ? "reload" : "restart", Self.daemonUnit)
   }
 
   private func requireNoUnencryptedServer() async throws {
@@ -78,7 +65,7 @@ extension Installer {
   {
     var current = installed
     // An app host that has missed a rotation must catch up even while a server is down.
-    if servers.isEmpty, let used = installed?.used, used < manifest.newestGeneration,
+    if role == .app, let used = installed?.used, used < manifest.newestGeneration,
       await client.isRejected(generation: used)
     {
       current = nil
@@ -97,7 +84,7 @@ extension Installer {
       log("The password rotation cannot advance, because \(obstacle).")
     }
     let unhindered = next(apps: [])
-    guard !servers.isEmpty, !isForced, unhindered.oldest != current?.oldest else {
+    guard role != .app, !isForced, unhindered.oldest != current?.oldest else {
       return unhindered
     }
     let apps = try await client.appGenerations(in: census)
@@ -140,70 +127,5 @@ extension Installer {
       throw error
     }
     log("Updated \(files.keys.sorted().joined(separator: ", ")).")
-  }
-
-  private func changes(of server: Server) throws -> [DirectiveChange] {
-    guard try !host.isUnused(server.path), let old = try record.text(of: server.path) else {
-      throw SetupError(
-        "\(server.path) has lost its settings and role. Restore it, or rebuild the host.")
-    }
-    return try DirectiveChange.between(ServerFile(text: old), bundle[server])
-  }
-
-  /// Returns false if the server must restart instead. A sentinel has no `CONFIG SET`.
-  private func applyWhileRunning(_ changes: [DirectiveChange], to server: Server)
-    async throws -> Bool
-  {
-    guard let own = bundle.host, server != .sentinel, try host.isActive(server.unit) else {
-      return false
-    }
-    let address = server.address(on: own)
-    var needsRestart = changes.contains { $0.command == nil }
-    var applied = ServerFile(text: try record.text(of: server.path) ?? "")
-    for change in changes {
-      guard let command = change.command else { continue }
-      if case .error(let text) = try await client.ask(command, at: address) {
-        guard text.contains("immutable") || text.contains("protected") else {
-          // The reply can quote a password.
-          throw SetupError("\(address) rejects '\(change.key)' in \(source)\(server.path).")
-        }
-        needsRestart = true
-        continue
-      }
-      // If a later change fails, the operator may revert this one too.
-      try await client.require(["CONFIG", "REWRITE"], at: address)
-      applied.replace(change.key, with: bundle[server].lines(of: change.key))
-      try record.save(applied.text, as: server.path)
-    }
-    if !needsRestart { log("Reconfigured \(server.unit) without a restart.") }
-    return !needsRestart
-  }
-
-  private func restart(_ server: Server, with changes: [DirectiveChange], waits: Bool) async throws
-  {
-    try await requireOthersReady(toRestart: server)
-    log("Restarting \(server.unit).")
-    // Until it has stopped, the server or its guard may rewrite the file.
-    try host.systemctl("stop", server.unit)
-    var file = ServerFile(text: try FileTree.read(server.path))
-    for change in changes { change.apply(to: &file) }
-    try host.put(file.text, at: server.path)
-    try record.save(bundle[server].text, as: server.path)
-    try host.systemctl("start", "--no-block", server.unit)
-    guard waits, let own = bundle.host else { return }
-    try await wait(
-      for: manifest.hosts, limit: server == .sentinel ? Self.failoverTime : Self.syncTime
-    ) {
-      $0.whyUnready([server.address(on: own)]).map { "\($0); see journalctl -u \(server.unit)" }
-    }
-  }
-
-  private func requireOthersReady(toRestart server: Server) async throws {
-    guard !isForced, try host.isActive(server.unit) else { return }
-    try await wait(for: otherHosts, limit: Self.failoverTime) { census in
-      census.whyUnready(otherHosts.map(server.address)).map {
-        "\(server.unit) must restart, but \($0); repair that server first, or use --force"
-      }
-    }
   }
 }

@@ -5,6 +5,11 @@ import Glibc
 /// `holdfast install`: applies one subdirectory of a generated deployment to this host. It makes
 /// its checks before it changes anything, and each step can be repeated after an interruption.
 package struct Installer {
+  enum Role: Equatable {
+    case app
+    case server(address: String)
+  }
+
   /// Long enough for the servers' own failover.
   static let failoverTime = Duration.seconds(45)
   static let syncTime = Duration.seconds(900)
@@ -13,6 +18,7 @@ package struct Installer {
 
   let source: String
   let manifest: Manifest
+  let role: Role
   var bundle: HostBundle
   let host: DebianHost
   let record: InstallRecord
@@ -33,6 +39,7 @@ package struct Installer {
           + "repeat it. Then copy the whole subdirectory.")
     }
     manifest = try Manifest(directory: source)
+    role = manifest.host.map { .server(address: $0) } ?? .app
     bundle = try HostBundle(directory: source, host: manifest.host, in: manifest)
     host = DebianHost(programs: programs, hosts: manifest.hosts)
     record = InstallRecord(of: bundle, from: source)
@@ -42,9 +49,9 @@ package struct Installer {
   }
 
   var servers: [Server] { bundle.servers(in: manifest) }
-  var otherHosts: [String] { manifest.hosts.filter { $0 != bundle.host } }
+  var otherHosts: [String] { manifest.hosts.filter { role != .server(address: $0) } }
   var units: [String] {
-    servers.isEmpty ? ["holdfastd.socket", Self.daemonUnit] : servers.map(\.unit)
+    role == .app ? ["holdfastd.socket", Self.daemonUnit] : servers.map(\.unit)
   }
   /// The files that no server rewrites.
   var staticFiles: [String: String] {
@@ -56,7 +63,8 @@ package struct Installer {
   package mutating func run() async throws {
     umask(0o022)
     do {
-      try host.require(units: units, address: bundle.host)
+      try host.require(units: units)
+      if case .server(let address) = role { try host.require(address: address) }
       mkdir(InstallRecord.root, 0o700)
       let lock = try FileTree.lock(InstallRecord.root)
       defer { close(lock) }
@@ -82,7 +90,7 @@ package struct Installer {
     if record.isUnfinished { return nil }
     if let installed = try record.manifest(), FileTree.exists(bundle.passwordPath(.redis)) {
       try manifest.requireSuccessor(of: installed)
-      return try !servers.isEmpty && servers.map(\.path).allSatisfy(host.isUnused) ? nil : installed
+      return try role != .app && servers.map(\.path).allSatisfy(host.isUnused) ? nil : installed
     }
     let password = try? FileTree.read(bundle.passwordPath(.redis))
     if password?.split(separator: "\n").first == manifest.password(.holdfast, 0)[...],
@@ -93,7 +101,7 @@ package struct Installer {
       installed.stage = PasswordStage(oldest: 0, used: 0)
       return installed
     }
-    let paths = Set(bundle.files.keys).union(servers.isEmpty ? [] : [Server.packaged.path])
+    let paths = Set(bundle.files.keys).union(role == .app ? [] : [Server.packaged.path])
     let used = try paths.sorted().filter { try !host.isUnused($0) }
     guard used.isEmpty else {
       throw SetupError(
@@ -134,7 +142,7 @@ package struct Installer {
     try host.systemctl("daemon-reload")
     let nodes = servers.filter { $0 != .sentinel }.map(\.unit)
     let check =
-      nodes.isEmpty
+      role == .app
       ? ["config", "check", bundle.settingsPath] : ["guard", "check", "--offline"] + nodes
     try host.programs.require([Self.program] + check)
   }
@@ -142,18 +150,22 @@ package struct Installer {
   /// Starts what is not running, and waits for it if the deployment has its masters.
   func finish(at stage: PasswordStage, masters: [NodeAddress]?) async throws {
     try host.systemctl("enable", units: units)
-    guard let own = bundle.host else {
+    switch role {
+    case .app:
       try host.systemctl("start", units: units)
       if stage.used > 0, let masters {
         try await client.record(generation: stage.used, on: masters)
       }
-      return report(isFinal: stage.used == manifest.newestGeneration)
+      report(isFinal: stage.used == manifest.newestGeneration)
+    case .server(let own):
+      // A guard may wait for the other hosts.
+      try host.systemctl("start", "--no-block", units: units)
+      guard masters != nil else {
+        return log("Installed. Starting \(units.joined(separator: " ")).")
+      }
+      try await joinAndForget(own)
+      report(isFinal: stage.oldest == manifest.newestGeneration)
     }
-    // A guard may wait for the other hosts.
-    try host.systemctl("start", "--no-block", units: units)
-    guard masters != nil else { return log("Installed. Starting \(units.joined(separator: " ")).") }
-    try await joinAndForget(own)
-    report(isFinal: stage.oldest == manifest.newestGeneration)
   }
 
   private func report(isFinal: Bool) {

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+// Applies changed directives and certificates to a host's nodes and sentinel.
+extension Installer {
+  /// - Parameters:
+  ///   - changes: One list for each of ``servers``.
+  ///   - waits: Whether a restarted server can become ready, which needs the masters.
+  func reconfigureServers(on own: String, _ changes: [[DirectiveChange]], renews: Bool, waits: Bool)
+    async throws
+  {
+    // A restarted sentinel could not connect to a node whose certificate has expired.
+    if renews { try await reloadCertificates(on: own) }
+    for (server, changes) in zip(servers, changes) {
+      try host.createDataDirectory(of: server)
+      guard !changes.isEmpty || renews else { continue }
+      if try await !applyWhileRunning(changes, to: server, on: own) {
+        try await restart(server, on: own, with: changes, waits: waits)
+      }
+    }
+  }
+
+  private func reloadCertificates(on own: String) async throws {
+    for node in servers where try node != .sentinel && host.isActive(node.unit) {
+      // Redis then rereads all of its TLS files.
+      try await client.require(
+        ["CONFIG", "SET", "tls-cert-file", HostBundle.certificatePath], at: node.address(on: own))
+    }
+  }
+
+  func changes(of server: Server) throws -> [DirectiveChange] {
+    guard try !host.isUnused(server.path), let old = try record.text(of: server.path) else {
+      throw SetupError(
+        "\(server.path) has lost its settings and role. Restore it, or rebuild the host.")
+    }
+    return try DirectiveChange.between(ServerFile(text: old), bundle[server])
+  }
+
+  /// Returns false if the server must restart instead. A sentinel has no `CONFIG SET`.
+  private func applyWhileRunning(_ changes: [DirectiveChange], to server: Server, on own: String)
+    async throws -> Bool
+  {
+    guard server != .sentinel, try host.isActive(server.unit) else {
+      return false
+    }
+    let address = server.address(on: own)
+    var needsRestart = changes.contains { $0.command == nil }
+    var applied = ServerFile(text: try record.text(of: server.path) ?? "")
+    for change in changes {
+      guard let command = change.command else { continue }
+      if case .error(let text) = try await client.ask(command, at: address) {
+        guard text.contains("immutable") || text.contains("protected") else {
+          // The reply can quote a password.
+          throw SetupError("\(address) rejects '\(change.key)' in \(source)\(server.path).")
+        }
+        needsRestart = true
+        continue
+      }
+      // If a later change fails, the operator may revert this one too.
+      try await client.require(["CONFIG", "REWRITE"], at: address)
+      applied.replace(change.key, with: bundle[server].lines(of: change.key))
+      try record.save(applied.text, as: server.path)
+    }
+    if !needsRestart { log("Reconfigured \(server.unit) without a restart.") }
+    return !needsRestart
+  }
+
+  private func restart(
+    _ server: Server, on own: String, with changes: [DirectiveChange], waits: Bool
+  ) async throws {
+    try await requireOthersReady(toRestart: server)
+    log("Restarting \(server.unit).")
+    // Until it has stopped, the server or its guard may rewrite the file.
+    try host.systemctl("stop", server.unit)
+    var file = ServerFile(text: try FileTree.read(server.path))
+    for change in changes { change.apply(to: &file) }
+    try host.put(file.text, at: server.path)
+    try record.save(bundle[server].text, as: server.path)
+    try host.systemctl("start", "--no-block", server.unit)
+    guard waits else { return }
+    try await wait(
+      for: manifest.hosts, limit: server == .sentinel ? Self.failoverTime : Self.syncTime
+    ) {
+      $0.whyUnready([server.address(on: own)]).map { "\($0); see journalctl -u \(server.unit)" }
+    }
+  }
+
+  func requireOthersReady(toRestart server: Server) async throws {
+    guard !isForced, try host.isActive(server.unit) else { return }
+    try await wait(for: otherHosts, limit: Self.failoverTime) { census in
+      census.whyUnready(otherHosts.map(server.address)).map {
+        "\(server.unit) must restart, but \($0); repair that server first, or use --force"
+      }
+    }
+  }
+}
