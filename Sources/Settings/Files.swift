@@ -46,11 +46,12 @@ package enum Files {
   }
 
   /// A regular file's bytes, and its state before they were read.
-  package static func read(_ path: String, bytesMax: Int) throws(Failure) -> (
-    bytes: [UInt8], stamp: Stamp
-  ) {
+  package static func read(
+    _ path: String, in directory: Int32 = AT_FDCWD, followsLink: Bool = true, bytesMax: Int
+  ) throws(Failure) -> (bytes: [UInt8], stamp: Stamp) {
     // A FIFO without a writer must not block the start.
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+    let flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | (followsLink ? 0 : O_NOFOLLOW)
+    let descriptor = openat(directory, path, flags)
     guard descriptor >= 0 else { throw Failure(errno: errno) }
     defer { close(descriptor) }
     var status = stat()

@@ -12,12 +12,7 @@ struct ConfigurationFile {
 
   /// Throws if the file could not be written, so that this is known before any network check.
   init(_ given: String, mayReplace: Bool) throws(SetupError) {
-    if let resolved = realpath(given, nil) {
-      path = String(cString: resolved)
-      free(resolved)
-    } else {
-      path = absolutePath(given)
-    }
+    path = try DirectoryEntry.find(given, followsLink: true)?.path ?? absolutePath(given)
     self.mayReplace = mayReplace
     guard access(directory, W_OK | X_OK) == 0 else { throw failure(errno) }
     _ = try existing()
@@ -78,7 +73,7 @@ struct ConfigurationFile {
     }
     let bytes: [UInt8]
     do throws(Files.Failure) {
-      bytes = try Files.read(path, bytesMax: 16 << 20).bytes
+      bytes = try Files.read(path, followsLink: false, bytesMax: 16 << 20).bytes
     } catch {
       throw SetupError("Cannot back up \(path): \(error.reason).")
     }

@@ -2,10 +2,13 @@
 import Glibc
 
 /// Creates a file that must not exist yet. A failure sets `errno` and leaves no file behind.
-package func createFile(_ path: String, _ bytes: [UInt8], mode: mode_t, ownerOf model: stat? = nil)
+package func createFile(
+  _ path: String, in directory: Int32 = AT_FDCWD, _ bytes: [UInt8], mode: mode_t,
+  ownerOf model: stat? = nil
+)
   -> Bool
 {
-  let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+  let descriptor = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
   guard descriptor >= 0 else { return false }
   var rest = bytes[...]
   while !rest.isEmpty {
@@ -18,7 +21,7 @@ package func createFile(_ path: String, _ bytes: [UInt8], mode: mode_t, ownerOf 
     rest.isEmpty && isOwned && fchmod(descriptor, mode) == 0 && fsync(descriptor) == 0
   let code = errno
   close(descriptor)
-  if !isComplete { unlink(path) }
+  if !isComplete { unlinkat(directory, path, 0) }
   errno = code
   return isComplete
 }

@@ -9,8 +9,16 @@ enum FileTree {
   static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
   static func read(_ path: String) throws(SetupError) -> String {
+    guard let entry = try DirectoryEntry.find(path, followsLink: true) else {
+      throw failure("read", path)
+    }
+    defer { withExtendedLifetime(entry) {} }
     let bytes: [UInt8]
-    do throws(Files.Failure) { bytes = try Files.read(path, bytesMax: bytesMax).bytes } catch {
+    do throws(Files.Failure) {
+      bytes = try Files.read(
+        entry.name, in: entry.directory, followsLink: false, bytesMax: bytesMax
+      ).bytes
+    } catch {
       throw SetupError("Cannot read \(path): \(error.reason).")
     }
     guard let text = String(validating: bytes, as: UTF8.self) else {
@@ -31,24 +39,30 @@ enum FileTree {
   static func write(_ text: String, to path: String, mode: mode_t = 0o600, ownerOf: stat? = nil)
     throws(SetupError)
   {
-    let slashes = path.indices.filter { path[$0] == "/" }
-    for end in slashes { mkdir(String(path[..<end]), mode & 0o077 == 0 ? 0o700 : 0o755) }
-    let directory = slashes.last.map { String(path[...$0]) } ?? "./"
-    let temporary = "\(directory).holdfast-new"
-    unlink(temporary)
-    guard createFile(temporary, Array(text.utf8), mode: mode, ownerOf: ownerOf),
-      rename(temporary, path) == 0
-    else { throw failure("write", path) }
-    // Callers rely on the order of their writes, even after a power cut.
-    let descriptor = open(directory, O_RDONLY | O_CLOEXEC)
-    fsync(descriptor)
-    close(descriptor)
+    let parentMode: mode_t = mode & 0o077 == 0 ? 0o700 : 0o755
+    let isWritten = try DirectoryEntry.with(path, parentMode: parentMode) { directory, name in
+      let temporary = ".holdfast-new"
+      unlinkat(directory, temporary, 0)
+      guard createFile(temporary, in: directory, Array(text.utf8), mode: mode, ownerOf: ownerOf),
+        renameat(directory, temporary, directory, name) == 0
+      else { return false }
+      // Callers rely on the order of their writes, even after a power cut.
+      let descriptor = openat(directory, ".", O_RDONLY | O_CLOEXEC)
+      fsync(descriptor)
+      close(descriptor)
+      return true
+    }
+    guard isWritten == true else { throw failure("write", path) }
   }
 
   /// Removes a file or a whole directory, if it exists.
   static func remove(_ path: String) throws(SetupError) {
     if isDirectory(path) { for name in names(in: path) { try remove("\(path)/\(name)") } }
-    guard Glibc.remove(path) == 0 || errno == ENOENT else { throw failure("remove", path) }
+    let isRemoved = try DirectoryEntry.with(path) { directory, name in
+      unlinkat(directory, name, 0) == 0
+        || errno == EISDIR && unlinkat(directory, name, AT_REMOVEDIR) == 0
+    }
+    guard isRemoved == true || errno == ENOENT else { throw failure("remove", path) }
   }
 
   /// Returns a descriptor that excludes other processes until it is closed.

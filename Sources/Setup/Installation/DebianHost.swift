@@ -29,6 +29,10 @@ struct DebianHost {
     }
   }
 
+  func requireNoUntrustedLinks(in paths: some Sequence<String>) throws(SetupError) {
+    for path in paths.sorted() { _ = try DirectoryEntry.find(path, followsLink: true) }
+  }
+
   /// Whether a file is absent, or as its package left it.
   func isUnused(_ path: String) throws -> Bool {
     guard FileTree.exists(path) else { return true }
@@ -45,7 +49,7 @@ struct DebianHost {
       return try FileTree.read(path).split(separator: "\n").map { $0.drop { $0 == " " } }
         .allSatisfy { $0.isEmpty || $0.hasPrefix("#") || $0.drop(while: \.isLetter) == ":" }
     default:
-      let sum = try programs.require(["md5sum", path]).prefix(32)
+      let sum = try withCopy(of: path) { try programs.require(["md5sum", $0]).prefix(32) }
       return try programs.run(["dpkg-query", "-W", "-f", "${Conffiles}\\n", "redis*"]).output
         .contains("\(path) \(sum)")
     }
@@ -66,9 +70,13 @@ struct DebianHost {
 
   func createDataDirectory(of server: Server) throws {
     guard !FileTree.exists(server.dataDirectory) else { return }
-    try programs.require([
-      "install", "-d", "-o", "redis", "-g", "redis", "-m", "750", server.dataDirectory,
-    ])
+    let owner = try user("redis")
+    let isCreated = try DirectoryEntry.with(server.dataDirectory, parentMode: 0o755) {
+      parent, name in
+      mkdirat(parent, name, 0o750) == 0
+        && fchownat(parent, name, owner.pw_uid, owner.pw_gid, AT_SYMLINK_NOFOLLOW) == 0
+    }
+    guard isCreated == true else { throw FileTree.failure("create", server.dataDirectory) }
   }
 
   /// Replaces a file, and lets the service that needs it read it.
@@ -78,10 +86,7 @@ struct DebianHost {
       return try FileTree.write(
         text, to: path, mode: path.hasPrefix("/etc/systemd/") ? 0o644 : 0o600)
     }
-    let name = isForRedis ? "redis" : "holdfastd"
-    guard let user = getpwnam(name)?.pointee else {
-      throw SetupError("The user \(name) is missing. Install its package first.")
-    }
+    let user = try user(isForRedis ? "redis" : "holdfastd")
     var owner = stat()
     (owner.st_uid, owner.st_gid) = (isForRedis ? user.pw_uid : 0, user.pw_gid)
     try FileTree.write(text, to: path, mode: 0o640, ownerOf: owner)
@@ -89,13 +94,30 @@ struct DebianHost {
 
   /// Returns the host's file with the changes from `old` to `new`. All three are paths.
   func merge(into path: String, old: String, new: String) throws -> String {
-    let (status, text) = try programs.run(["diff3", "--merge", "--show-overlap", path, old, new])
+    let (status, text) = try withCopy(of: path) {
+      try programs.run(["diff3", "--merge", "--show-overlap", $0, old, new])
+    }
     guard status == 0 else {
       throw SetupError(
         "\(path) has edits that conflict with the generated file's. Make them in the generated "
           + "directory, and move this host's file away.")
     }
     return text
+  }
+
+  /// Other programs get a private copy, because they would follow any link.
+  private func withCopy<Value>(of path: String, _ body: (String) throws -> Value) throws -> Value {
+    let copy = "\(InstallRecord.root)/copy"
+    try FileTree.write(FileTree.read(path), to: copy)
+    defer { unlink(copy) }
+    return try body(copy)
+  }
+
+  private func user(_ name: String) throws(SetupError) -> passwd {
+    guard let user = getpwnam(name)?.pointee else {
+      throw SetupError("The user \(name) is missing. Install its package first.")
+    }
+    return user
   }
 
   private func property(_ name: String, of unit: String) throws -> Substring {

@@ -43,6 +43,7 @@ extension Installer {
 
   /// Waits for the failover if this host replaces a master's.
   private func censusForNewServer(at own: String) async throws -> Census {
+    try host.requireNoUntrustedLinks(in: bundle.files.keys)
     try host.requireNoData()
     let census = try await checkedCensus(of: otherHosts, allowsMismatch: false)
     guard case .wait = census.entry(of: own) else { return census }

@@ -65,6 +65,7 @@ package struct Installer {
     do {
       try host.require(units: units)
       if case .server(let address) = role { try host.require(address: address) }
+      try host.requireNoUntrustedLinks(in: Array(staticFiles.keys) + servers.map(\.path))
       mkdir(InstallRecord.root, 0o700)
       let lock = try FileTree.lock(InstallRecord.root)
       defer { close(lock) }
