@@ -73,6 +73,12 @@ struct PreviousSettings: Sendable {
     }
   }
 
+  func keys(differingFrom other: PreviousSettings) -> [String] {
+    (entries + other.entries).map(\.key).withoutDuplicates.filter {
+      value(of: $0) != other.value(of: $0)
+    }
+  }
+
   /// Names what the new file has lost or changed.
   func warnings(after new: PreviousSettings) -> [String] {
     let changes = entries.filter { !new.entries.contains($0) }.compactMap { old -> String? in

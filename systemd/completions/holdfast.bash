@@ -200,7 +200,7 @@ _holdfast_generate() {
     repeating_flags=()
     non_repeating_flags=(--cluster --tls --update --rotate-passwords --renew-certificates --version -h --help)
     repeating_options=(--replace)
-    non_repeating_options=(--maxmemory --output --certificates)
+    non_repeating_options=(--maxmemory --output --certificates --recover)
     __holdfast_offer_flags_options -1
 
     # Offer option value completions
@@ -217,6 +217,10 @@ _holdfast_generate() {
         return
         ;;
     '--replace')
+        return
+        ;;
+    '--recover')
+        __holdfast_add_completions -d
         return
         ;;
     esac

@@ -24,7 +24,7 @@ function __holdfast_parse_tokens -S
         __holdfast_parse_subcommand 0 'socket=' 'password-file=' 'version' 'h/help'
         switch $unparsed_tokens[1]
         case 'generate'
-            __holdfast_parse_subcommand -r 1 'cluster' 'maxmemory=' 'output=' 'tls' 'certificates=' 'update' 'replace=+' 'rotate-passwords' 'renew-certificates' 'version' 'h/help'
+            __holdfast_parse_subcommand -r 1 'cluster' 'maxmemory=' 'output=' 'tls' 'certificates=' 'update' 'replace=+' 'rotate-passwords' 'renew-certificates' 'recover=' 'version' 'h/help'
         case 'install'
             __holdfast_parse_subcommand 1 'force' 'version' 'h/help'
         case 'init'
@@ -195,6 +195,7 @@ complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_opti
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate"' -l 'replace' -d 'Replace a lost host. The addresses may be equal.' -rfka ''
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" rotate-passwords' -l 'rotate-passwords' -d 'Replace every password.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" renew-certificates' -l 'renew-certificates' -d 'Issue new certificates from the private CA.'
+complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" recover' -l 'recover' -d 'Rebuild a lost directory from copies of the hosts\' records in this directory.' -rfa '(__holdfast_complete_directories)'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" version' -l 'version' -d 'Show the version.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_flags_or_options "holdfast generate" h help' -s 'h' -l 'help' -d 'Show help information.'
 complete -c 'holdfast' -n '__holdfast_should_offer_completions_for_positional "holdfast install" -eq 1' -fa '(__holdfast_complete_directories)'

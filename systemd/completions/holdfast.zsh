@@ -103,6 +103,7 @@ _holdfast_generate() {
         '*--replace[Replace a lost host. The addresses may be equal.]:old=new:'
         '--rotate-passwords[Replace every password.]'
         '--renew-certificates[Issue new certificates from the private CA.]'
+        '--recover[Rebuild a lost directory from copies of the hosts'\'' records in this directory.]:path:_files -/'
         '--version[Show the version.]'
         '(-h --help)'{-h,--help}'[Show help information.]'
     )

@@ -53,7 +53,7 @@ extension Blueprint {
     return bundle
   }
 
-  private func appBundle() throws(SetupError) -> HostBundle {
+  func appBundle() throws(SetupError) -> HostBundle {
     var bundle = HostBundle()
     try addSettings(
       to: &bundle, features: Feature.recommended(for: isCluster ? .cluster : .sentinel))

@@ -27,6 +27,16 @@ struct Certificates {
     files.sorted { $0.key > $1.key }.map { .init(path: "\(Self.directoryName)/\($0)", text: $1) }
   }
 
+  var canIssue: Bool { files["\(Self.authority).key"] != nil }
+
+  /// The reverse of ``add(to:)``.
+  mutating func collect(from bundle: HostBundle) {
+    files[Self.trusted] = bundle.files[bundle.authorityPath]
+    guard let host = bundle.host else { return }
+    files["\(host).pem"] = bundle.files[HostBundle.certificatePath]
+    files["\(host).key"] = bundle.files[HostBundle.keyPath]
+  }
+
   /// A host gets no key but its own.
   func add(to bundle: inout HostBundle) {
     bundle.files[bundle.authorityPath] = files[Self.trusted]

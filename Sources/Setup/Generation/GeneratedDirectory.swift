@@ -29,6 +29,28 @@ package struct GeneratedDirectory {
     try OutputFile.write(directory.output, toNew: path)
   }
 
+  /// Rebuilds a lost directory from copies of the hosts' `/var/lib/holdfast-install`.
+  ///
+  /// - Returns: The servers' addresses, and what could not be recovered.
+  package static func recover(
+    _ path: String, from records: String, _ changes: Changes, programs: Programs
+  ) throws -> (hosts: [String], warnings: [String]) {
+    guard !FileTree.exists(path) else {
+      throw SetupError("\(path) already exists. Move it away, or name another with --output.")
+    }
+    let recovery = try Recovery(records: records)
+    var directory = try recovery.directory()
+    try directory.apply(changes, programs)
+    try OutputFile.write(directory.output, toNew: path)
+    var warnings = recovery.warnings
+    if directory.manifest.usesTLS, !directory.certificates.canIssue {
+      warnings.append(
+        "No host has the CA's key. If Holdfast created the CA, restore tls/private-ca.* from a "
+          + "backup, or change the CA, before you renew a certificate or use a new address.")
+    }
+    return (directory.manifest.hosts, warnings)
+  }
+
   /// Writes nothing unless the changes are valid. An interrupted update can be repeated.
   ///
   /// - Returns: The servers' addresses.
@@ -63,6 +85,7 @@ package struct GeneratedDirectory {
 
   private mutating func apply(_ changes: Changes, _ programs: Programs) throws {
     if let (old, new) = changes.replacement { try replace(old, with: new) }
+    manifest.addRevisionID()
     if changes.rotatesPasswords { manifest.addGeneration() }
     let addsTLS = !manifest.usesTLS && (changes.enablesTLS || changes.certificates != nil)
     if addsTLS { manifest.usesTLS = true }

@@ -23,12 +23,16 @@ struct Manifest: Equatable {
 
   static let fileName = "manifest"
   private static let format = "1"
+  private static let historyCountMax = 1000
 
   var isCluster: Bool
   /// The host at each index has that shard's first master.
   var hosts: [String]
   /// Counts the updates, so that a host can reject an outdated copy.
   var revision = 1
+  /// For each subdirectory, the random IDs of its revisions, the oldest first. They tell apart two
+  /// copies that were updated separately. Holdfast 1.2.0 wrote none.
+  var histories: [String: [String]] = [:]
   var usesTLS = false
   /// The addresses of hosts that were replaced, and of those that replaced them.
   var replaced: [String] = []
@@ -40,6 +44,9 @@ struct Manifest: Equatable {
   var stage: PasswordStage?
 
   var newestGeneration: Int { passwords[.holdfast, default: []].count - 1 }
+  /// In a host's copy, the name of its subdirectory.
+  var name: String { HostBundle(host: host).name }
+  var history: [String] { histories[name] ?? [] }
   var retired: [String] { replaced.filter { !hosts.contains($0) } }
   /// One port for each shard.
   var nodePorts: [Int] { (0..<(isCluster ? 3 : 1)).map { SetupRequest.Role.redis.port + $0 } }
@@ -57,24 +64,42 @@ struct Manifest: Equatable {
     for account in Account.allCases { passwords[account, default: []].append(randomToken()) }
   }
 
+  mutating func addRevisionID() {
+    let id = String(randomToken().prefix(12))
+    for name in hosts + [Blueprint.appDirectory] {
+      histories[name] = (histories[name] ?? []).suffix(Self.historyCountMax - 1) + [id]
+    }
+  }
+
   /// - Parameter host: Nil for the app hosts.
   func copy(for host: String?) -> Manifest {
     var copy = self
     copy.host = host
+    copy.histories = histories.filter { [name = copy.name] in $0.key == name }
     copy.passwords = passwords.filter { host != nil || Account.ofApps.contains($0.key) }
     return copy
+  }
+
+  func isSameDeployment(as other: Manifest) -> Bool {
+    password(.holdfast, 0) == other.password(.holdfast, 0)
   }
 
   /// Throws unless these files may follow those that a host has installed.
   func requireSuccessor(of installed: Manifest) throws(SetupError) {
     let (own, other) = (passwords[.holdfast] ?? [], installed.passwords[.holdfast] ?? [])
-    guard own.first == other.first, host == installed.host else {
+    guard isSameDeployment(as: installed), host == installed.host else {
       throw SetupError(
         "This host is already configured for another deployment or address. Check the directory, "
           + "or move \(HostBundle(host: host).passwordPath(.redis)) away to replace that setup.")
     }
-    guard revision >= installed.revision, own.starts(with: other) else {
-      throw SetupError("This host has newer files. Copy the current directory to it.")
+    let isDescendant =
+      installed.history.last.map { history.contains($0) } ?? own.starts(with: other)
+    let inUse = other.prefix((installed.stage?.used ?? 0) + 1)
+    guard revision >= installed.revision, isDescendant, own.starts(with: inUse) else {
+      throw SetupError(
+        "This host has newer files, or changes from another copy of the directory, which these "
+          + "files would undo. Use the directory that was installed last, or rebuild it as "
+          + "described under 'Recovering the directory' in guides/changes.md in the manual.")
     }
   }
 
@@ -85,6 +110,7 @@ struct Manifest: Equatable {
     ]
     if let host { fields.append(("host", [host])) }
     if let stage { fields.append(("stage", ["\(stage.oldest)", "\(stage.used)"])) }
+    fields += histories.sorted { $0.key < $1.key }.map { ("history-\($0)", $1) }
     fields += Account.allCases.map { ("password-\($0.rawValue)", passwords[$0] ?? []) }
     return "# Written by 'holdfast generate'. It contains passwords.\n"
       + fields.filter { !$1.isEmpty }.map { "\($0) \($1.joined(separator: " "))\n" }.joined()
@@ -104,6 +130,9 @@ extension Manifest {
     self.init(
       isCluster: isCluster, hosts: file.arguments(of: "hosts"), revision: Int(revision),
       usesTLS: usesTLS, replaced: file.arguments(of: "replaced"), host: value("host"))
+    for key in file.keys where key.hasPrefix("history-") {
+      histories[String(key.trimmingPrefix("history-"))] = file.arguments(of: key)
+    }
     let isForApps = host == nil && value("password-admin") == nil
     for account in isForApps ? Account.ofApps : Account.allCases {
       passwords[account] = file.arguments(of: "password-\(account.rawValue)")

@@ -105,7 +105,13 @@ struct DebianHost {
     return text
   }
 
-  /// Other programs get a private copy, because they would follow any link.
+  /// The settings in the daemon's or the guard's file, which need not exist.
+  func settings(at path: String) throws -> PreviousSettings {
+    FileTree.exists(path)
+      ? try withCopy(of: path, PreviousSettings.init(file:)) : PreviousSettings()
+  }
+
+  /// Other readers get a private copy, because they would follow any link.
   private func withCopy<Value>(of path: String, _ body: (String) throws -> Value) throws -> Value {
     let copy = "\(InstallRecord.root)/copy"
     try FileTree.write(FileTree.read(path), to: copy)

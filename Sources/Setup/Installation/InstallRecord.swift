@@ -5,6 +5,7 @@ import RESP
 /// those of the servers and the operator.
 struct InstallRecord {
   static let root = "/var/lib/holdfast-install"
+  private static let unfinishedMark = "/unfinished"
 
   private let directory: String
   private let originals: String
@@ -14,7 +15,14 @@ struct InstallRecord {
     originals = "\(source)/\(LegacyDirectory.originals)"
   }
 
-  private var unfinishedPath: String { "\(directory)/unfinished" }
+  /// The records of completed installations in a copy of ``root``.
+  static func finished(in root: String) -> [String] {
+    FileTree.names(in: root).map { "\(root)/\($0)" }.filter {
+      FileTree.exists("\($0)/\(Manifest.fileName)") && !FileTree.exists($0 + unfinishedMark)
+    }
+  }
+
+  private var unfinishedPath: String { directory + Self.unfinishedMark }
 
   /// Whether a first installation was interrupted before any server could start.
   var isUnfinished: Bool { FileTree.exists(unfinishedPath) }

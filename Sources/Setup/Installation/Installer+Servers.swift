@@ -15,6 +15,10 @@ extension Installer {
     for (server, changes) in zip(servers, changes) {
       try host.createDataDirectory(of: server)
       guard !changes.isEmpty || renews else { continue }
+      if !changes.isEmpty {
+        // The values can be secrets.
+        log("Changing \(changes.map(\.key).joined(separator: ", ")) in \(server.path).")
+      }
       if try await !applyWhileRunning(changes, to: server, on: own) {
         try await restart(server, on: own, with: changes, waits: waits)
       }

@@ -117,6 +117,7 @@ extension Installer {
   private func put(_ files: [String: String], isChecked: Bool) throws {
     guard !files.isEmpty else { return }
     let previous = try files.keys.filter(FileTree.exists).map { ($0, try FileTree.read($0)) }
+    let before = try host.settings(at: bundle.settingsPath)
     do {
       for (path, text) in files { try host.put(text, at: path) }
       try isChecked ? checkFiles() : host.systemctl("daemon-reload")
@@ -127,5 +128,7 @@ extension Installer {
       throw error
     }
     log("Updated \(files.keys.sorted().joined(separator: ", ")).")
+    let keys = before.keys(differingFrom: try host.settings(at: bundle.settingsPath))
+    if !keys.isEmpty { log("Changed \(keys.joined(separator: ", ")) in \(bundle.settingsPath).") }
   }
 }

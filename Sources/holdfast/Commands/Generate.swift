@@ -42,8 +42,16 @@ struct Generate: ParsableCommand {
   var replace: [String] = []
   @Flag(help: "Replace every password.") var rotatePasswords = false
   @Flag(help: "Issue new certificates from the private CA.") var renewCertificates = false
+  @Option(
+    help: ArgumentHelp(
+      "Rebuild a lost directory from copies of the hosts' records in this directory.",
+      valueName: "path"),
+    completion: .directory)
+  var recover: String?
 
-  private var isUpdate: Bool { update || !replace.isEmpty || rotatePasswords || renewCertificates }
+  private var isUpdate: Bool {
+    update || !replace.isEmpty || rotatePasswords || renewCertificates || recover != nil
+  }
 
   func validate() throws {
     if isUpdate, !hosts.isEmpty || cluster {
@@ -51,7 +59,7 @@ struct Generate: ParsableCommand {
         "An update takes no addresses or --cluster. To change an address, use --replace.")
     }
     if replace.count > 1 { throw ValidationError("Run generate once for each --replace.") }
-    if renewCertificates, certificates != nil {
+    if renewCertificates, certificates != nil, recover == nil {
       throw ValidationError("To renew your own certificates, use --update --certificates.")
     }
   }
@@ -77,20 +85,25 @@ struct Generate: ParsableCommand {
       if let blueprint {
         try GeneratedDirectory.create(output, from: blueprint, changes, programs: programs)
         printFirstSteps(blueprint)
+      } else if let recover {
+        let result = try GeneratedDirectory.recover(
+          output, from: recover, changes, programs: programs)
+        printUpdateSteps(result.hosts, beginningWith: changes.replacement?.new)
+        for warning in result.warnings { warn("Warning: \(warning)") }
       } else {
         let hosts = try GeneratedDirectory.update(output, changes, programs: programs)
-        let new = changes.replacement?.new
-        printUpdateSteps(hosts.filter { $0 == new } + hosts.filter { $0 != new })
+        printUpdateSteps(hosts, beginningWith: changes.replacement?.new)
       }
     } catch {
       throw Failure("\(error)")
     }
   }
 
-  private func printUpdateSteps(_ hosts: [String]) {
+  private func printUpdateSteps(_ all: [String], beginningWith new: String?) {
+    let hosts = all.filter { $0 == new } + all.filter { $0 != new }
     put(
       """
-      Updated \(clean(absolutePath(output))).
+      \(recover == nil ? "Updated" : "Rebuilt") \(clean(absolutePath(output))).
 
       Copy each subdirectory to its host, and run in this order (see guides/changes.md in the manual):
       \((hosts + [Blueprint.appDirectory]).map { "  sudo \($0)/install" }.joined(separator: "\n"))
