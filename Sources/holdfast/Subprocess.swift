@@ -9,6 +9,7 @@ enum Subprocess {
   static func shell(_ line: String) -> String { (try? run(["/bin/sh", "-c", line]).output) ?? "" }
 
   /// Runs a program to completion and returns its exit status and at most 1 MiB of its output.
+  /// Throws if a signal kills it, so that no caller mistakes a crash for an answer.
   static func run(_ arguments: [String]) throws(Failure) -> (status: Int32, output: String) {
     func failure(_ code: Int32) -> Failure {
       .unreachable("Cannot run \(arguments[0]): \(String(cString: strerror(code))).")
@@ -37,6 +38,12 @@ enum Subprocess {
     var status: Int32 = 0
     guard waitpid(child, &status, 0) == child else { throw failure(errno) }
     let signal = status & 0x7F
+    // Closing the pipe ends a program that has more output.
+    guard signal == 0 || bytes.count >= bytesMax else {
+      let name = String(cString: strsignal(signal))
+      throw Failure(
+        "\(arguments[0]) was killed by signal \(signal) (\(name)).", status: 128 + signal)
+    }
     return (signal == 0 ? status >> 8 & 0xFF : 128 + signal, String(decoding: bytes, as: UTF8.self))
   }
 }

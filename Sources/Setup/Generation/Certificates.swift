@@ -54,7 +54,9 @@ struct Certificates {
       where FileTree.exists("\(source)/\(host).crt") && !FileTree.exists("\(source)/\(host).pem") {
         throw SetupError("Rename \(source)/\(host).crt to \(host).pem.")
       }
-      let present = hosts.filter { FileTree.exists("\(source)/\($0).pem") }
+      var present = hosts.filter { FileTree.exists("\(source)/\($0).pem") }
+      // This is how a deployment gets a new private CA.
+      if FileTree.exists("\(source)/\(Self.authority).key") { present.append(Self.authority) }
       for name in [Self.trusted] + present.flatMap({ ["\($0).pem", "\($0).key"] }) {
         files[name] = try FileTree.read("\(source)/\(name)")
       }
@@ -73,8 +75,10 @@ struct Certificates {
         guard FileTree.exists("\(scratch)/\(Self.authority).key") else {
           throw SetupError(
             "Without \(Self.directoryName)/\(Self.authority).key, no certificate can be issued. "
-              + "Pass \(Self.trusted), \(host).pem and \(host).key with --certificates.")
+              + "Pass \(Self.trusted), \(host).pem and \(host).key with --certificates, or see "
+              + "'Changing the CA' in guides/changes.md in the manual.")
         }
+        try openSSL.requireTrustedAuthority()
         try openSSL.issue(for: host)
       }
       try openSSL.verify(host)
@@ -92,6 +96,17 @@ struct Certificates {
         extensions: ["basicConstraints=critical,CA:true", "keyUsage=critical,keyCertSign"])
       try FileTree.write(
         FileTree.read("\(directory)/\(authority).pem"), to: "\(directory)/\(trusted)")
+    }
+
+    func requireTrustedAuthority() throws {
+      let result = try programs.run([
+        "openssl", "verify", "-trusted", "\(directory)/\(trusted)", "\(directory)/\(authority).pem",
+      ])
+      guard result.status != 0 else { return }
+      throw SetupError(
+        "The private CA in \(directoryName)/\(authority).pem is no longer in \(trusted). Copy the "
+          + "current CA's \(authority).pem and \(authority).key to \(directoryName)/, or pass "
+          + "the hosts' certificates with --certificates.")
     }
 
     func issue(for host: String) throws {
@@ -115,8 +130,8 @@ struct Certificates {
         guard result.status == 0 else {
           throw SetupError(
             "\(host).pem must be current, issued by a CA in \(trusted) for that IP address, and "
-              + "valid for servers and clients. Pass such a file with --certificates. "
-              + "--renew-certificates works only while \(trusted) contains the private CA.")
+              + "valid for servers and clients. Pass such a file with --certificates, or issue "
+              + "one from the private CA with --renew-certificates.")
         }
       }
       let expected = try programs.require([
@@ -129,18 +144,22 @@ struct Certificates {
     }
 
     private func create(
-      _ name: String, subject: String, days: Int, extensions: [String], signer: [String] = []
+      _ name: String, subject: String, days: Int, extensions: [String], signer: [String]? = nil
     ) throws {
       let key = "\(directory)/\(name).key"
       try programs.require([
         "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out",
         key,
       ])
-      let request = [
-        "openssl", "req", "-new", "-x509", "-config", "/dev/null", "-key", key, "-days", "\(days)",
-        "-subj", "/CN=\(subject)", "-out", "\(directory)/\(name).pem",
-      ]
-      try programs.require(request + signer + extensions.flatMap { ["-addext", $0] })
+      // With -key and -CA in one command, OpenSSL 3.5 prints a warning.
+      let (tool, request) = (["openssl", "req", "-config", "/dev/null"], "\(directory)/request")
+      var input = ["-new", "-key", key, "-subj", "/CN=\(subject)"]
+      if let signer {
+        try programs.require(tool + input + ["-out", request])
+        input = ["-in", request, "-copy_extensions", "none"] + signer
+      }
+      let output = ["-x509", "-days", "\(days)", "-out", "\(directory)/\(name).pem"]
+      try programs.require(tool + input + output + extensions.flatMap { ["-addext", $0] })
     }
   }
 }

@@ -9,11 +9,18 @@ struct HostBundle {
   static let script = """
     #!/bin/sh
     # Applies the files beside this script to this host. It is safe to run again.
-    if ! /usr/bin/holdfast install --help 2>/dev/null | grep -q 'holdfast install'; then
+    run() {
+      /usr/bin/holdfast install "$@"
+      status=$?
+      [ $status -le 128 ] || echo "$0: holdfast was killed by SIG$(kill -l $status). Run install again." >&2
+      return $status
+    }
+    help=$(run --help) || [ $? -le 128 ] || exit
+    if ! echo "$help" | grep -q 'holdfast install'; then
       echo "$0: Install the holdfast package first, or upgrade it. Nothing was changed." >&2
       exit 1
     fi
-    exec /usr/bin/holdfast install "$(dirname "$0")" "$@"
+    run "$(dirname "$0")" "$@"
 
     """
 

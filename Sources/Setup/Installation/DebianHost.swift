@@ -16,8 +16,18 @@ struct DebianHost {
 
   func isActive(_ unit: String) throws -> Bool { try property("ActiveState", of: unit) == "active" }
 
+  /// Whether the unit's program has failed since `systemctl reset-failed`.
+  func hasFailed(_ unit: String) throws -> Bool {
+    try property("Result", of: unit) != "success" || property("NRestarts", of: unit) != "0"
+  }
+
   func require(units: [String]) throws {
     for unit in units where try property("LoadState", of: unit) != "loaded" {
+      if unit.hasPrefix("redis-"), try property("LoadState", of: "valkey-server") == "loaded" {
+        throw SetupError(
+          "This host has Valkey's packages, but generated files need Redis' unit \(unit). Install "
+            + "Redis' packages, or configure Valkey as in guides/redis-setup.md in the manual.")
+      }
       throw SetupError("The unit \(unit) is missing. Install its package first.")
     }
   }

@@ -58,7 +58,11 @@ struct DirectiveChange {
       return ["ACL", "SETUSER", addition.user, "resetpass"] + addition.passwords + addition.rules
     }
     if let user { return ["ACL", "SETUSER", user, "reset"] + last.dropFirst(2) }
-    let values = (key == "save" ? words : [last]).flatMap { $0.dropFirst() }
+    var values = Array(last.dropFirst())
+    if key == "save" {
+      // These lines add up, and `save ""` discards the earlier ones.
+      values = words.reduce([]) { $1.last == "" ? [] : $0 + $1.dropFirst() }
+    }
     return ["CONFIG", "SET", name, values.joined(separator: " ")]
   }
 

@@ -75,19 +75,42 @@ extension Installer {
   ) async throws {
     try await requireOthersReady(toRestart: server)
     log("Restarting \(server.unit).")
+    let recorded = try record.text(of: server.path) ?? ""
+    let previous = try restart(server, recording: bundle[server].text) { file in
+      for change in changes { change.apply(to: &file) }
+    }
+    guard waits else { return }
+    let limit = server == .sentinel ? Self.failoverTime : Self.syncTime
+    try await wait(for: manifest.hosts, limit: limit) { census in
+      guard let reason = census.whyUnready([server.address(on: own)]) else { return nil }
+      guard !changes.isEmpty, try host.hasFailed(server.unit) else {
+        return "\(reason); see journalctl -u \(server.unit)"
+      }
+      // Redis cannot check a file without starting from it.
+      try restart(server, recording: recorded) { file in
+        for change in changes { file.replace(change.key, with: previous.lines(of: change.key)) }
+      }
+      throw SetupError(
+        "\(server.unit) does not start with the changes in \(source)\(server.path), so it has its "
+          + "previous settings again. See journalctl -u \(server.unit).")
+    }
+  }
+
+  /// Returns the server's file as it was before the edit.
+  @discardableResult
+  private func restart(_ server: Server, recording text: String, edit: (inout ServerFile) -> Void)
+    throws -> ServerFile
+  {
     // Until it has stopped, the server or its guard may rewrite the file.
     try host.systemctl("stop", server.unit)
-    var file = ServerFile(text: try FileTree.read(server.path))
-    for change in changes { change.apply(to: &file) }
+    let previous = ServerFile(text: try FileTree.read(server.path))
+    var file = previous
+    edit(&file)
     try host.put(file.text, at: server.path)
-    try record.save(bundle[server].text, as: server.path)
+    try record.save(text, as: server.path)
+    if try host.hasFailed(server.unit) { try host.systemctl("reset-failed", server.unit) }
     try host.systemctl("start", "--no-block", server.unit)
-    guard waits else { return }
-    try await wait(
-      for: manifest.hosts, limit: server == .sentinel ? Self.failoverTime : Self.syncTime
-    ) {
-      $0.whyUnready([server.address(on: own)]).map { "\($0); see journalctl -u \(server.unit)" }
-    }
+    return previous
   }
 
   func requireOthersReady(toRestart server: Server) async throws {
