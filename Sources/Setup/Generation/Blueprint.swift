@@ -74,7 +74,7 @@ package struct Blueprint {
     file.set("replica-announce-ip", node.address.host)
     // With Sentinel, a switchover saves the old master's new role.
     file.enable(user: "holdfast", adding: [isCluster ? Templates.clusterRules : "+config|rewrite"])
-    file.enable(user: "replica")
+    file.enable(user: "replica", adding: isCluster ? [Templates.slotMigrationRules] : [])
     file.set("masteruser", "replica")
     file.enable(user: "admin")
     file.enable(user: "default")

@@ -280,6 +280,9 @@ enum Templates {
 
     # With ACLs, add these rules to holdfastd's user. Fast failover and switchover need cluster|failover.
     #   \(clusterRules)
+    # Valkey's atomic slot migration writes the keys as the replication user, so add these rules to that user. On Valkey 9,
+    # +cluster|syncslots can replace +cluster, but older servers do not start with that rule.
+    #   \(slotMigrationRules)
 
     # With TLS, also encrypt the bus.
     #tls-cluster yes
@@ -288,6 +291,8 @@ enum Templates {
   static let clusterRules = """
     +asking +cluster|info +cluster|myid +cluster|nodes +cluster|slots +cluster|countkeysinslot +cluster|failover
     """
+
+  static let slotMigrationRules = "~* +@write +@transaction +select +cluster -flushall -flushdb"
 
   static let guardDropIn = """
     # Guards a Redis node's starts and stops; see guides/guard.md in the manual.
