@@ -128,7 +128,7 @@ let package = Package(
       name: "Settings",
       dependencies: [
         "CYAML", "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Systemd",
-        "Wording", nioTLS,
+        "Wording", nioTLS, .product(name: "NIOCore", package: "swift-nio"),
       ],
       swiftSettings: strict),
     // Administrative commands, logs, metrics, the status page and reloads.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import NIOCore
 import NIOSSL
 
 /// Builds TLS contexts from PEM files, so that `holdfast init` connects as the daemon does.
@@ -21,6 +22,8 @@ package enum TLSContext {
     verify: Settings.TLS.Verification = .full
   ) throws(Failure) -> NIOSSLContext {
     var configuration = TLSConfiguration.makeClientConfiguration()
+    // By default, closing a connection to a silent server takes five seconds.
+    configuration.shutdownTimeout = .milliseconds(50)
     if let caFile {
       let (file, roots) = try read(caFile, .caFile, NIOSSLCertificate.fromPEMBytes)
       configuration.trustRoots = file.hasTrustAttributes ? .file(caFile) : .certificates(roots)

@@ -20,6 +20,8 @@ import Wording
 /// Assembles and runs the daemon's components. The monitor publishes the current master to the
 /// gateway, the gateway reports its link events to the monitor, and both log to the journal.
 struct Daemon {
+  private static let closingTimeMax = Duration.milliseconds(250)
+
   let live: LiveSettings
 
   /// Serves until SIGTERM or SIGINT, then drains.
@@ -140,6 +142,11 @@ struct Daemon {
         kept > 0 ? "stopped; client connections kept for the new process: \(kept)" : "stopped"))
     _ = events.journal.flush(timeoutMilliseconds: 1000)
     gateway.end()
+    // Requests are waiting for the new process, and an idle TLS client never confirms a close.
+    Task {
+      try await Task.sleep(for: Self.closingTimeMax)
+      _exit(0)
+    }
     try await webLoops?.shutdownGracefully()
     try await relayLoops.shutdownGracefully()
     try await controlLoops.shutdownGracefully()
