@@ -10,6 +10,12 @@ package struct SettingsError: Error, Sendable, Equatable, CustomStringConvertibl
     /// The key under its released name; `nil` if the whole file is unusable.
     package let key: String?
 
+    static let noServers = Problem(
+      "sentinel.addresses: nothing to connect to; set sentinel.addresses and "
+        + "sentinel.master (--sentinels, --master), cluster.addresses (--cluster) or "
+        + "redis.address (--redis), or run `holdfast init`",
+      key: "sentinel.addresses")
+
     init(_ text: String, key: String? = nil) {
       self.text = text
       self.key = key
@@ -22,6 +28,9 @@ package struct SettingsError: Error, Sendable, Equatable, CustomStringConvertibl
   init(_ problems: [Problem]) {
     self.problems = problems
   }
+
+  /// Whether no server is named and nothing else is wrong, as in the package's own file.
+  package var isUnconfigured: Bool { problems == [.noServers] }
 
   /// One problem per line.
   package var description: String { problems.map(\.text).joined(separator: "\n") }

@@ -140,12 +140,7 @@ extension Reader {
             + "them"
         )
       } else if !isSentinel, settings.redis.address == nil {
-        problems.append(
-          .init(
-            "sentinel.addresses: nothing to connect to; set sentinel.addresses and "
-              + "sentinel.master (--sentinels, --master), cluster.addresses (--cluster) or "
-              + "redis.address (--redis), or run `holdfast init`",
-            key: "sentinel.addresses"))
+        problems.append(.noServers)
       }
     }
     if isSentinel, settings.sentinel.master.isEmpty, !wrong.contains("sentinel.master") {

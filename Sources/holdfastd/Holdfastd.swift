@@ -66,6 +66,10 @@ struct Holdfastd: AsyncParsableCommand {
     do {
       live = try LiveSettings(file: config, environment: environment, flags: flags)
     } catch {
+      let isUnconfigured = (error as? SettingsError)?.isUnconfigured == true
+      if isUnconfigured, UnconfiguredHost.rejectWaitingClients() {
+        try Self.refuse("\(error)", status: UnconfiguredHost.exitStatus)
+      }
       try Self.refuse("\(error)")
     }
     do {
@@ -116,10 +120,10 @@ struct Holdfastd: AsyncParsableCommand {
     return result
   }
 
-  /// Writes the reason to standard error and exits with EX_CONFIG.
-  private static func refuse(_ reason: String) throws -> Never {
+  /// Writes the reason to standard error and exits, by default with EX_CONFIG.
+  private static func refuse(_ reason: String, status: Int32 = 78) throws -> Never {
     let text = cleanLines(reason).split(separator: "\n").map { "holdfastd: \($0)\n" }.joined()
     _ = Array(text.utf8).withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }
-    throw ExitCode(78)
+    throw ExitCode(status)
   }
 }
