@@ -212,7 +212,8 @@ extension Doctor {
       if !failover.isEmpty, facts.masterName != nil {
         findings.append(
           Finding(
-            .warning, "failover-command-missing", node.address,
+            facts.sentinelsKnowRenamedCommands ? .advice : .warning, "failover-command-missing",
+            node.address,
             "renamed or disabled: \(failover.joined(separator: ", "))",
             "Failovers fail unless the sentinels know the new name (sentinel rename-command). "
               + "\(remedy)."

@@ -3,12 +3,17 @@ import Failover
 
 extension DeploymentFacts {
   /// The daemon's verdict, or for `holdfast init`, the one that a new daemon would reach.
-  var redundancy: Redundancy { reportedRedundancy ?? Redundancy(layout, writeRule) }
+  var redundancy: Redundancy {
+    if let reportedRedundancy { return reportedRedundancy }
+    let placement = Redundancy(layout, writeRule)
+    return placement.isAtRisk ? placement : nodeRisk ?? placement
+  }
 
   private var layout: ServerLayout {
     guard let cluster else {
       let quorum = reachableSentinels.compactMap { $0.number("quorum") }.max() ?? 0
-      let ready = reachableSentinels.map(\.nodeAddress)
+      let ready = reachableSentinels.filter { !$0.isTilted && !$0.hasFlag("s_down") }.map(
+        \.nodeAddress)
       let isolated = isolatedSentinels.map(\.nodeAddress)
       var voters = ServerLayout.Voters(
         ready: ready, knownCount: sentinels.count, quorum: Int(quorum))

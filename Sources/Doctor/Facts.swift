@@ -45,7 +45,7 @@ package struct DeploymentFacts: Sendable, Equatable {
     package var isOpen: Bool?
     /// Whether it has a password for the master that it may have to follow; nil if unknown.
     package var hasMasterPassword: Bool?
-    /// Which node rejects its `masterauth` password, and how; nil if none is known to.
+    /// Which node rejects its `masterauth` or requires one, and how; nil if none is known to.
     package var masterPasswordRefusal: String?
     /// Commands that Holdfast or sentinels need, and that a node does not have.
     package var absentCommands: [String] = []
@@ -202,6 +202,8 @@ package struct DeploymentFacts: Sendable, Equatable {
 
   /// The master's name at the sentinels; nil for one fixed Redis without sentinels.
   package var masterName: String?
+  /// `sentinel.knowsRenamedCommands`.
+  package var sentinelsKnowRenamedCommands = false
   /// Set if the deployment is a cluster.
   package var cluster: ClusterFacts?
   /// All sentinels that count.

@@ -94,7 +94,7 @@ extension Doctor {
   /// A missing password shows only after a failover, when the old master is to follow the new one.
   private static let masterPasswords: Check = { facts in
     facts.reachableNodes.compactMap { node in
-      if let refusal = node.masterPasswordRefusal {
+      if let refusal = node.masterPasswordRefusal, node.hasMasterPassword != false {
         return Finding(
           .critical, "masterauth-refused", node.address, "its masterauth is rejected by \(refusal)",
           "It cannot replicate from that node. On every node, run CONFIG SET masterauth (and "

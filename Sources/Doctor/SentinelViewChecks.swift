@@ -103,7 +103,7 @@ extension Doctor {
 
   private static let tilt: Check = { facts in
     facts.reachableSentinels.compactMap { sentinel in
-      guard sentinel.info["sentinel_tilt"] == "1" else { return nil }
+      guard sentinel.isTilted else { return nil }
       return Finding(
         .warning, "sentinel-tilt", sentinel.address,
         "this sentinel is in TILT mode after a clock jump or a stall",
@@ -115,13 +115,15 @@ extension Doctor {
 }
 
 extension DeploymentFacts.Server {
+  var isTilted: Bool { info["sentinel_tilt"] == "1" }
+
   /// Whether this sentinel names the node as master, by the node's own address.
   fileprivate func names(_ node: Self) -> Bool {
     settings["ip"] == node.host && number("port") == Int64(node.port)
   }
 
   /// Whether this sentinel's `SENTINEL MASTER` has the flag.
-  fileprivate func hasFlag(_ flag: Substring) -> Bool {
+  func hasFlag(_ flag: Substring) -> Bool {
     settings["flags"]?.split(separator: ",").contains(flag) ?? false
   }
 }

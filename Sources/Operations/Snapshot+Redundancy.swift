@@ -40,13 +40,12 @@ extension Snapshot {
           reason: "\(node.address) rejects new connections (\(failure))",
           advice: "Run `holdfast doctor` for the fix.")
       }
-      if let error = node.diskErrors.first {
-        return .atRisk(
-          reason: "\(node.address) has a disk error (\(error))",
-          advice: "Check its log for a full disk or a failed fork, and then repeat the save.")
-      }
     }
-    return nil
+    var facts = DeploymentFacts()
+    facts.nodes = checkedNodes
+    facts.masterName = settings.cluster.isEnabled ? nil : settings.sentinel.master
+    facts.sentinelsKnowRenamedCommands = settings.sentinel.knowsRenamedCommands
+    return facts.nodeRisk
   }
 
   /// ``redundancy`` in words. The states are part of the JSON interface.

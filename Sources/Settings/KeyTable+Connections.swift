@@ -72,6 +72,12 @@ extension KeyTable {
     Field(
       "passwordFile", \.passwordFile, .optional(.path()),
       "File with the sentinels' password. Defaults to the credential `sentinel-password`."),
+    Field(
+      "knowsRenamedCommands", \.knowsRenamedCommands, .flag,
+      "Whether every sentinel has `sentinel rename-command` for the nodes' renamed commands.",
+      details:
+        "Holdfast cannot check that, and otherwise reports a renamed `CONFIG` or `SLAVEOF` as a risk.",
+      isAdvanced: true),
   ]
 
   static let sentinelTimings: [Field<MonitorConfiguration.Timings>] = [

@@ -120,6 +120,8 @@ extension Settings {
     package var username: String?
     /// The file that holds the sentinels' password.
     package var passwordFile: String?
+    /// Whether the operator has told every sentinel about the nodes' renamed commands.
+    package var knowsRenamedCommands = false
     /// TLS to the sentinels.
     package var tls = TLS()
   }

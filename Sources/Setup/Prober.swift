@@ -47,6 +47,12 @@ struct Prober: Sendable {
     return (replies.first?.dictionary ?? [:], Array(replies.dropFirst()))
   }
 
+  func askAnonymously(_ command: [String], at address: NodeAddress) async -> RESPValue? {
+    var anonymous = probe
+    anonymous.credentials = nil
+    return try? await anonymous.ask([command], at: map.reachable(address)).first
+  }
+
   private func refusal(_ reply: String, at address: NodeAddress) -> SetupError {
     SetupError("\(address): \(advice(reply))", isLoginRefused: Self.isLoginRefusal(reply))
   }

@@ -49,6 +49,7 @@ package struct Recommendation {
     var facts = surveyed
     let previous = request.previous
     facts.waitMilliseconds = previous.settings.gateway.proxy.waitMilliseconds
+    facts.sentinelsKnowRenamedCommands = previous.settings.sentinel.knowsRenamedCommands
     facts.usesFastFailover = features.contains(.fastFailover)
     facts.repointsReplicas = features.contains(.repointing)
     facts.avoidsSlowNodes = features.contains(.slowNodes)

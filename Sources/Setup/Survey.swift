@@ -57,20 +57,27 @@ struct Survey: Sendable {
       }
     }
     let nodes: [NodeAddress] = servers.shards.flatMap { [$0.master] + $0.replicas }
-    facts.sentinels = await all(servers.sentinels, areSentinels: true)
-    facts.nodes = await all(nodes, areSentinels: false)
+    facts.sentinels = await all(servers.sentinels) { await ask($0, isSentinel: true) }
+    let replicas = servers.shards.map(\.replicas)
+    facts.nodes = await all(nodes) { node in
+      let peers = replicas.first { $0.contains(node) }?.filter { $0 != node }
+      return await ask(node, isSentinel: false, peers: peers ?? [])
+    }
     return facts
   }
 
   /// Queries the servers in order. A server with several addresses is returned once.
-  private func all(_ addresses: [NodeAddress], areSentinels: Bool) async -> [Server] {
-    let servers = await inOrder(addresses.withoutDuplicates, limit: Self.concurrencyMax) {
-      await ask($0, isSentinel: areSentinels)
-    }
+  private func all(
+    _ addresses: [NodeAddress], _ ask: @escaping @Sendable (NodeAddress) async -> Server
+  ) async -> [Server] {
+    let servers = await inOrder(addresses.withoutDuplicates, limit: Self.concurrencyMax, ask)
     return Server.distinct(servers.map { ($0.info["run_id"], $0) })
   }
 
-  private func ask(_ address: NodeAddress, isSentinel: Bool) async -> Server {
+  /// - Parameter peers: The replicas that a replica may have to follow after a failover.
+  private func ask(_ address: NodeAddress, isSentinel: Bool, peers: [NodeAddress] = []) async
+    -> Server
+  {
     let prober = isSentinel ? sentinels : redis
     var collector = FactCollector<SetupError>(address, user: prober.user) {
       (commands) async throws(SetupError) in try await prober.ask(commands, at: address).replies
@@ -80,6 +87,8 @@ struct Survey: Sendable {
         try await collector.readSentinel(masterName: target.master ?? "")
       } else {
         try await collector.readNode(isCluster: target.isCluster)
+        try await collector.readCommands()
+        try await collector.readReplicationLogin(at: peers, prober.askAnonymously)
       }
       try await collector.readDenied(of: permissions, isSentinel: isSentinel)
       // A denied INFO is a permission to grant, and not a failure.

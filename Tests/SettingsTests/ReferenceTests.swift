@@ -85,6 +85,7 @@ struct ReferenceTests {
     "sentinel.addresses": "[a:1, b:2]", "sentinel.master": "other", "sentinel.username": "u",
     "sentinel.passwordFile": "/p", "sentinel.connectTimeoutMilliseconds": "77",
     "sentinel.queryTimeoutMilliseconds": "77", "sentinel.pollMilliseconds": "777",
+    "sentinel.knowsRenamedCommands": "true",
     "redis.addressMap": "[a:1=b:2, a:3=b:4]",
     "redis.address": "h:6379", "redis.database": "7", "redis.username": "u",
     "redis.passwordFile": "/p", "redis.connectTimeoutMilliseconds": "77",

@@ -69,8 +69,6 @@ extension DeploymentFacts.Server {
 extension TopologyMonitor {
   static let askMilliseconds: Int64 = 3000
   private static let subscribingMilliseconds: Int64 = 5000
-  /// The maximum number of other nodes at which a node's `masterauth` is tested.
-  private static let loginsMax = 4
   /// The commands that Holdfast itself sends. If one is not permitted, a feature breaks.
   static let needs = connectionNeeds + sessionNeeds
   private static let connectionNeeds: [(name: String, command: [String])] = [
@@ -90,7 +88,7 @@ extension TopologyMonitor {
     ("SLAVEOF", ["SLAVEOF", "NO", "ONE"]), ("CONFIG", ["CONFIG", "REWRITE"]),
   ]
 
-  private static func trials(as user: String) -> [[String]] {
+  static func trials(as user: String) -> [[String]] {
     ([forgery] + (needs + sentinelNeeds).map(\.command)).map { ["ACL", "DRYRUN", user] + $0 }
   }
 
@@ -143,20 +141,6 @@ extension TopologyMonitor {
     return facts
   }
 
-  /// Tests a node's `masterauth` at the other nodes, since it may have to replicate any of them. An
-  /// outdated password would otherwise show only when replication breaks after a failover.
-  private func masterPasswordRefusal(
-    _ login: [String], at others: [NodeAddress]
-  ) async -> String? {
-    for other in others.prefix(Self.loginsMax) {
-      let anonymous = Dialer(node: other, .operators, configuration, group, isAnonymous: true)
-      guard case .error(let text)? = try? await ask(anonymous, [["AUTH"] + login]).replies.first
-      else { continue }
-      return "\(other): \(text)"
-    }
-    return nil
-  }
-
   private func collect(
     _ dialer: Dialer, user: String, _ tls: TLS?,
     _ read: (inout FactCollector<ConnectionError>) async throws(ConnectionError) -> Void
@@ -204,11 +188,12 @@ extension TopologyMonitor {
   ) async -> DeploymentFacts.Server {
     let dialer = Dialer(node: address, .operators, configuration, group)
     let user = configuration.redisCredentials()?.username ?? "default"
-    let basics: [[String]] = [["ACL", "WHOAMI"], ["CONFIG", "GET", "master*"]]
     var node = await collect(dialer, user: user, configuration.redisTLS) {
       (collector) async throws(ConnectionError) in
       let replies = try await collector.readNode(
-        isCluster: known.cluster != nil, extra: basics + Self.trials(as: user))
+        isCluster: known.cluster != nil, extra: [["ACL", "WHOAMI"]])
+      try await collector.readCommands()
+      try await collector.readReplicationLogin(at: others, askAnonymously)
       try await collector.readDenied(of: permissions, isSentinel: false)
       var report = collector.server
       if case .error = replies[0] {
@@ -216,19 +201,9 @@ extension TopologyMonitor {
       } else {
         report.info["acl-user"] = replies[0].text
       }
-      let master = replies[1].dictionary?.compactMapValues(\.text) ?? [:]
-      report.hasMasterPassword = master["masterauth"].map { !$0.isEmpty }
-      if let password = master["masterauth"], !password.isEmpty {
-        let login = [master["masteruser"] ?? "", password].filter { !$0.isEmpty }
-        report.masterPasswordRefusal = await masterPasswordRefusal(login, at: others)
-      }
       report.isOpen = await isOpen(address)
-      report.readPermissions(Array(replies.dropFirst(basics.count)))
       if report.permissionsNotAsked == nil {
         report.deniedToApps = try await deniedToApps(known, user: user, dialer)
-      } else {
-        let answer = try? await ask(dialer, Self.neededCommands.map { ["COMMAND", "INFO", $0] })
-        report.readCommands(answer?.replies ?? [])
       }
       collector.server = report
     }
@@ -251,10 +226,14 @@ extension TopologyMonitor {
   /// Whether a node answers without a password; nil if unknown.
   private func isOpen(_ address: NodeAddress) async -> Bool? {
     guard configuration.redisCredentials() != nil else { return nil }
-    let anonymous = Dialer(node: address, .operators, configuration, group, isAnonymous: true)
-    guard let reply = try? await ask(anonymous, [["PING"]]).replies.first else { return nil }
+    guard let reply = await askAnonymously(["PING"], at: address) else { return nil }
     if case .error(let text) = reply { return text.hasPrefix("NOAUTH") ? false : nil }
     return true
+  }
+
+  func askAnonymously(_ command: [String], at address: NodeAddress) async -> RESPValue? {
+    let dialer = Dialer(node: address, .operators, configuration, group, isAnonymous: true)
+    return try? await ask(dialer, [command]).replies.first
   }
 
   func ask(

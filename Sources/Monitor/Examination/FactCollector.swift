@@ -16,6 +16,9 @@ package struct FactCollector<Failure: Error> {
     ] + Doctor.lazyFreeParameters
   }
 
+  /// The maximum number of other nodes at which a node's `masterauth` is tested.
+  private static var loginsMax: Int { 4 }
+
   package var server: DeploymentFacts.Server
   private let user: String
   private let ask: ([[String]]) async throws(Failure) -> [RESPValue]
@@ -57,6 +60,42 @@ package struct FactCollector<Failure: Error> {
     server.completeSettingsFromInfo()
     server.mayDefaultUserWrite = trial.mayWrite(replies)
     return Array(replies.prefix(extra.count))
+  }
+
+  /// Finds the commands of Holdfast and the sentinels that a node lacks or denies.
+  package mutating func readCommands() async throws(Failure) {
+    let trials = TopologyMonitor.trials(as: user)
+    // Status repeats this, so a user without `ACL DRYRUN` must not cause dozens of errors.
+    if case .error(let text) = try await ask([trials[0]])[0], !text.hasSuffix("not found") {
+      server.permissionsNotAsked = text
+    } else {
+      server.readPermissions(try await ask(trials))
+    }
+    guard server.permissionsNotAsked != nil else { return }
+    let names = TopologyMonitor.neededCommands
+    guard let reply = try? await ask([["COMMAND", "INFO"] + names])[0] else {
+      return server.readCommands([])
+    }
+    server.readCommands(reply.elements?.map { .array([$0]) } ?? names.map { _ in reply })
+  }
+
+  /// Tests a node's `masterauth` at the other nodes, since it may have to replicate any of them. An
+  /// outdated password would otherwise show only when replication breaks after a failover.
+  package mutating func readReplicationLogin(
+    at others: [NodeAddress], _ askAnonymously: ([String], NodeAddress) async -> RESPValue?
+  ) async throws(Failure) {
+    let settings = try await ask([["CONFIG", "GET", "master*"]])[0].dictionary
+    guard let password = settings?["masterauth"]?.text else { return }
+    server.hasMasterPassword = !password.isEmpty
+    let login = ["AUTH", settings?["masteruser"]?.text ?? "", password].filter { !$0.isEmpty }
+    for other in others.prefix(Self.loginsMax) {
+      let reply = await askAnonymously(password.isEmpty ? ["PING"] : login, other)
+      guard case .error(let text)? = reply, !password.isEmpty || text.hasPrefix("NOAUTH") else {
+        continue
+      }
+      if case .busy = ConnectionError.classify(text).failure { continue }
+      return server.masterPasswordRefusal = "\(other): \(text)"
+    }
   }
 
   /// Tries those of the permissions that apply to this kind of server.

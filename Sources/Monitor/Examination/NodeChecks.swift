@@ -7,22 +7,47 @@ import RESP
 extension TopologyMonitor {
   private static let checksMax = 32
 
-  /// Opens a new connection to each node that a failover relies on, and reads its disk errors.
-  /// Only a node that rejects the connection has a `failure`.
+  /// Opens a new connection to each node that a failover relies on, and reads the facts for
+  /// `DeploymentFacts.nodeRisk`. Only a node that rejects the connection has a `failure`.
   package func checkNodes() async -> [DeploymentFacts.Server] {
     let status = status
     guard let layout = status.layout else { return [] }
-    let promotable: [NodeAddress] =
-      status.cluster?.shards.flatMap(\.replicas).filter(\.isPromotable).map(\.address)
-      ?? status.replicas.filter { $0.priority > 0 }.map(\.address)
-    let needed: [NodeAddress] = layout.shards.map(\.master) + promotable.filter(layout.isInSync)
-    return await inOrder(nodesInUse.filter { needed.contains($0) }, limit: Self.checksMax) {
-      let commands: [[String]] = [["INFO", "persistence"]]
-      let report = await self.check($0, commands).report
+    let promotable: [[NodeAddress]] =
+      status.cluster?.shards.map { $0.replicas.filter(\.isPromotable).map(\.address) }
+      ?? [status.replicas.filter { $0.priority > 0 }.map(\.address)]
+    let needed: [NodeAddress] =
+      layout.shards.map(\.master) + promotable.joined().filter(layout.isInSync)
+    let nodes = nodesInUse.filter { needed.contains($0) }
+    return await inOrder(nodes, limit: Self.checksMax) { node in
+      let shard = promotable.first { $0.contains(node) }
+      let peers = (shard ?? []).filter { $0 != node && nodes.contains($0) }
+      let report = await self.check(node, peers: peers)
       guard report.failure != nil else { return report }
       // Sentinel closes all connections when it reconfigures a node.
-      return await self.check($0, commands).report
+      return await self.check(node, peers: peers)
     }
+  }
+
+  /// - Parameter peers: The replicas that this one may have to follow after a failover.
+  private func check(_ address: NodeAddress, peers: [NodeAddress]) async -> DeploymentFacts.Server {
+    var report = DeploymentFacts.Server(address)
+    do throws(ConnectionError) {
+      let link = try await nodeLinks.open(address)
+      func ask(_ commands: [[String]]) async throws(ConnectionError) -> [RESPValue] {
+        try await link.ask(commands, timeoutMilliseconds: Self.askMilliseconds)
+      }
+      let user = configuration.redisCredentials()?.username ?? "default"
+      var collector = FactCollector<ConnectionError>(address, user: user, ask: ask)
+      defer { report = collector.server }
+      for reply in try await ask([["INFO", "persistence"], ["INFO", "replication"]]) {
+        collector.server.readInfoLines(reply)
+      }
+      try await collector.readCommands()
+      if !peers.isEmpty { try await collector.readReplicationLogin(at: peers, askAnonymously) }
+    } catch {
+      report.failure = error.rejection
+    }
+    return report
   }
 
   /// The nodes in use, with only the facts that decide `isGuarded` and `transactionReplay`.
@@ -65,11 +90,15 @@ extension TopologyMonitor {
       report.readInfoLines(replies[0])
       return (report, replies)
     } catch {
-      // A full node may close the connection without an error reply.
-      if error.failure.isRejection || error.isClosed { report.failure = error.failure.reason }
+      report.failure = error.rejection
       return (report, [])
     }
   }
+}
+
+extension ConnectionError {
+  /// A full node may close the connection without an error reply.
+  fileprivate var rejection: String? { failure.isRejection || isClosed ? failure.reason : nil }
 }
 
 extension ProbeFailure {

@@ -12,6 +12,7 @@ extension DeploymentFacts {
   mutating func look(at settings: Settings, reservedDescriptorCount: Int) {
     let usesSentinel = settings.redis.address == nil && !settings.cluster.isEnabled
     masterName = usesSentinel ? settings.sentinel.master : nil
+    sentinelsKnowRenamedCommands = settings.sentinel.knowsRenamedCommands
     seedCount = Set(settings.sentinel.addresses).count
     waitMilliseconds = settings.gateway.proxy.waitMilliseconds
     perUserMax = settings.gateway.proxy.sessions.perUserMax
