@@ -37,6 +37,35 @@ struct PromiseTests {
     #expect(ExpectedPause(facts)?.text.contains("no sentinel with enough votes") == true)
   }
 
+  /// Every combination of the faults that prevent a failover and of harmless variations.
+  @Test func promiseEndsExactlyWithFindingThatPreventsFailover() {
+    let faults: [(code: String?, apply: (inout DeploymentFacts) -> Void)] = [
+      ("failover-command-missing", { $0.nodes[1].absentCommands.append("CONFIG") }),
+      ("command-missing", { $0.nodes[0].absentCommands.append("CLIENT KILL") }),
+      ("acl-too-narrow", { $0.nodes[2].missingPermissions?.append("EVALSHA") }),
+      ("masterauth-refused", { $0.nodes[2].masterPasswordRefusal = "WRONGPASS" }),
+      ("saving-fails", { $0.nodes[1].info["aof_last_write_status"] = "err" }),
+      ("sentinel-tilt", { $0.sentinels[0].info["sentinel_tilt"] = "1" }),
+      (nil, { $0.nodes[0].masterPasswordRefusal = "WRONGPASS" }),
+      (nil, { for index in 0..<3 { $0.nodes[index].missingPermissions?.append("ZADD") } }),
+    ]
+    for mask in 0..<1 << faults.count {
+      var facts = DeploymentFacts.healthy
+      let chosen = faults.indices.filter { mask >> $0 & 1 == 1 }.map { faults[$0] }
+      for fault in chosen { fault.apply(&facts) }
+      let codes = chosen.compactMap(\.code)
+      #expect(Set(Doctor.examine(facts).map(\.code)).isSuperset(of: codes))
+      #expect(ExpectedPause(facts)?.text.hasPrefix("about") == codes.isEmpty, "\(codes)")
+    }
+  }
+
+  @Test func renamedCommandThatSentinelsKnowKeepsThePromise() {
+    var facts = DeploymentFacts.healthy
+    facts.nodes[1].absentCommands = ["SLAVEOF", "CONFIG"]
+    facts.sentinelsKnowRenamedCommands = true
+    #expect(ExpectedPause(facts)?.text.hasPrefix("about") == true)
+  }
+
   @Test func riskIsAFindingThatKeepsTheExitStatus() {
     var facts = DeploymentFacts.healthy
     facts.reportedRedundancy = .lossy

@@ -33,7 +33,7 @@ struct FailoverReportTests {
       // Connections broke before the sentinels agreed, and requests waited at least from then on.
       #expect(report.number("odown-ms") ?? 0 > 0)
       #expect(report.number("wait-max-ms") ?? 0 >= 400, "\(report)")
-      #expect(report.number("possibly-lost-bytes") ?? 0 >= 0)
+      #expect(try #require(report.number("possibly-lost-bytes")) >= 0)
     }
   }
 
@@ -57,7 +57,7 @@ struct FailoverReportTests {
       try await Self.expectCounts(report, history, daemon)
       #expect(report.number("fenced-ms") ?? .max < 100, "\(report)")
       // The sentinels' own messages are in it, and writes that were never acknowledged.
-      #expect(report.number("possibly-lost-bytes") ?? 0 >= 0, "\(report)")
+      #expect(try #require(report.number("possibly-lost-bytes")) >= 0, "\(report)")
       try await history.verify(
         at: try await lab.masterAgreed(with: daemon), replacing: old, recorder)
     }

@@ -137,8 +137,27 @@ struct DirectoryUpdateTests {
     #expect(settings.redis.tls.enabled && settings.sentinel.tls.enabled)
   }
 
+  @Test(.needsOpenSSL, arguments: [true, false]) func renewsAfterChangeOfCA(hasKey: Bool) throws {
+    let (issuer, fixture) = (
+      try GeneratedFixture(usesTLS: true), try GeneratedFixture(usesTLS: true)
+    )
+    if !hasKey { try FileTree.remove("\(issuer.path)/tls/private-ca.key") }
+    try fixture.update { $0.certificates = "\(issuer.path)/tls" }
+    guard hasKey else {
+      let error = #expect(throws: SetupError.self) {
+        try fixture.update { $0.renewsCertificates = true }
+      }
+      #expect(error?.description.contains("private-ca.pem is no longer in ca.pem") == true)
+      return
+    }
+    try fixture.update { $0.renewsCertificates = true }
+    #expect(fixture.files["/tls/ca.pem"] == issuer.files["/tls/ca.pem"])
+    #expect(fixture.files["/tls/10.0.0.1.pem"] != issuer.files["/tls/10.0.0.1.pem"])
+  }
+
   @Test(.needsOpenSSL) func checksOperatorsCertificates() throws {
     let (issuer, fixture) = (try GeneratedFixture(usesTLS: true), try GeneratedFixture())
+    try FileTree.remove("\(issuer.path)/tls/private-ca.key")
     try fixture.update { $0.certificates = "\(issuer.path)/tls" }
     let before = fixture.files
     #expect(before["/10.0.0.1/etc/redis/redis.pem"] == issuer.folder.read("out/tls/10.0.0.1.pem"))
@@ -157,7 +176,7 @@ struct DirectoryUpdateTests {
 
 extension Trait where Self == ConditionTrait {
   /// `Tests/run` installs `openssl`, so there its absence is a failure.
-  fileprivate static var needsOpenSSL: Self {
+  static var needsOpenSSL: Self {
     .enabled(
       if: TestRun.isScheduled || (try? Subprocess.run(["openssl", "version"]))?.status == 0,
       "needs openssl: install it, or use Tests/run")

@@ -71,6 +71,20 @@ struct InstallationTests {
     }
   }
 
+  @Test(arguments: [("save \"\"", ""), ("save ''\nsave 3 4", "3 4")])
+  func emptySaveDiscardsEarlierLines(added: String, value: String) throws {
+    let changes = try DirectiveChange.between(
+      ServerFile(text: "save 1 2"), ServerFile(text: "save 1 2\n\(added)"))
+    #expect(changes.map(\.command) == [["CONFIG", "SET", "save", value]])
+  }
+
+  @Test func reportsProgramThatWasKilled() {
+    let error = #expect(throws: (any Error).self) {
+      try GeneratedFixture.programs.run(["sh", "-c", "kill -KILL $$"])
+    }
+    #expect(error.map { "\($0)" } == "sh was killed by signal 9 (Killed).")
+  }
+
   @Test func blankHostAtMastersAddressWaitsForFailover() throws {
     let fixture = try GeneratedFixture()
     var census = Census(manifest: try fixture.manifest())
