@@ -25,25 +25,45 @@ def init(deployment):
     return holdfast("init", *HOSTS, *logins, "--output", f"{deployment.folder}/init.yaml")
 
 
+def expect_status(deployment, code, text):
+    def is_reported():
+        status, output = holdfast("status", "--wait-redundant", "0", "--socket", deployment.socket)
+        return status == code and text in output
+
+    poll(f"a status with '{text}'", is_reported, 1, 45)
+
+
+def broken_promise(text):
+    """Returns a check that neither status nor init promises a failover, and that both give this reason."""
+    def check(deployment, _):
+        expect_status(deployment, 1, text)
+        output = init(deployment)[1]
+        return "" if text in output and "pause of about" not in output else f"init promises a failover: {output}"
+
+    return check
+
+
+def change_replica(*command):
+    """The replica keeps its connection to the master."""
+    def change(deployment):
+        expect_status(deployment, 0, "SERVING")
+        deployment.replicas[0].ask(*command)
+
+    return change
+
+
 def hidden_faults(deployment, _):
     """The replica stays in sync throughout."""
-    def expect(code, text):
-        def is_reported():
-            status, output = holdfast("status", "--wait-redundant", "0", "--socket", deployment.socket)
-            return status == code and text in output
-
-        poll(f"a status with '{text}'", is_reported, 1, 45)
-
     node = deployment.replicas[0]
-    expect(0, "Unguarded " + ", ".join(each.address for each in deployment.nodes))
+    expect_status(deployment, 0, "Unguarded " + ", ".join(each.address for each in deployment.nodes))
     with resp.Connection((node.host, node.port), timeout=5) as admin:
         admin.call("AUTH", "operator", PASSWORD)
         admin.call("CONFIG", "SET", "maxclients", 1)
-        expect(1, f"{node.address} rejects new connections")
+        expect_status(deployment, 1, f"{node.address} rejects new connections")
         admin.call("CONFIG", "SET", "maxclients", 1000)
     shutil.rmtree(deployment.folder_of(node))
     topology.wait_until("a snapshot", lambda: node.ask("BGSAVE"))
-    expect(1, f"{node.address} has a disk error")
+    expect_status(deployment, 1, f"{node.address} has a disk error")
     return ""
 
 

@@ -31,8 +31,16 @@ def expect(what, found, expected):
     assert found == expected, f"{what}: expected {expected!r}, found {found!r}"
 
 
+def server_version():
+    return subprocess.check_output(["redis-server", "--version"], executable=topology.server_program(), text=True)
+
+
 def is_redis_6():
-    return b" v=6." in subprocess.check_output(["redis-server", "--version"], executable=topology.server_program())
+    return " v=6." in server_version()
+
+
+def has_atomic_migration():
+    return tuple(map(int, re.findall(r" v=(\d+)\.(\d+)", server_version())[0])) >= (8, 4)
 
 
 def edit(lab, pattern, replacement):
@@ -173,6 +181,37 @@ def default_user(lab):
     poll("a status without the warning", lambda: not warns("status"), 1.0)
 
 
+def slot_migration(lab):
+    """Moves a slot atomically while an app writes to it. That needs Redis 8.4 or Valkey 9."""
+    lab.start()
+    slot = ask(min(lab.ports), "CLUSTER", "KEYSLOT", "cart")
+    source, target = (next(shard.master for shard in lab.shards if (slot in shard.slots) == owns)
+                      for owns in (True, False))
+    with resp.Connection(lab.socket, timeout=30.0) as app:
+        counts = [app.call("INCR", "cart")]
+        app.call("XGROUP", "CREATE", "{cart}:events", "workers", 0, "MKSTREAM")
+        if b"valkey_version" in ask(source, "INFO", "server"):
+            ask(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", lab.node_ids[target])
+        else:
+            ask(target, "CLUSTER", "MIGRATION", "IMPORT", slot, slot)
+
+        def has_moved():
+            counts.append(app.call("EVAL", "redis.call('expire', KEYS[1], 600) return redis.call('incr', KEYS[1])",
+                                   1, "cart"))
+            return ask(source, "CLUSTER", "COUNTKEYSINSLOT", slot) == 0
+
+        poll("the migration", has_moved, 0.005, 30)
+        expect("the counter", [*counts, app.call("INCR", "cart")], list(range(1, len(counts) + 2)))
+        expect("the stream's groups", len(app.call("XINFO", "GROUPS", "{cart}:events")), 1)
+
+
+def quiet_openssl(lab):
+    """Uses the newer OpenSSL that conda-forge installs beside a server."""
+    os.environ["PATH"] = f"{Path(topology.server_program()).parent}:{os.environ['PATH']}"
+    output = holdfast("generate", *generated.HOSTS, "--tls", "--output", f"{lab.folder}/tls")
+    assert output.startswith("Wrote "), output
+
+
 def passes(name, check):
     began = time.monotonic()
     lab = generated.deployment(name.startswith("cluster"))
@@ -195,6 +234,8 @@ def main(names):
     os.environ["HOLDFAST_DRIVERS_TCP"] = "0"
     cases = {f"{kind}: {check.__name__}": check for kind in ("sentinel", "cluster")
              for check in (current, upgraded, default_user)}
+    if has_atomic_migration():
+        cases |= {"cluster: slot_migration": slot_migration, "sentinel: quiet_openssl": quiet_openssl}
     results = [passes(case, check) for case, check in cases.items() if not names or any(name in case for name in names)]
     return 0 if results and all(results) else 1
 

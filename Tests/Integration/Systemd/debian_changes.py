@@ -52,6 +52,28 @@ def run_ids(servers):
     return [re.findall(rb"run_id:\w+", server.ask("INFO", "server")) for server in servers]
 
 
+def repeat(lab):
+    before = run_ids(lab.nodes + lab.sentinels)
+    output = operate(lab, "deploy").replace(f" This host has {FINISHED}.", "")
+    expect("restarted servers", run_ids(lab.nodes + lab.sentinels), before)
+    check("a repeated install changes nothing", output.splitlines() == ["Installed."] * 4, output)
+
+
+def recover(lab):
+    lab.app.run("mv deployment lost")
+    output = operate(lab, CHANGES.recover, hosts=" ".join(node.host for node in lab.shards[0]))
+    lab.app.run("diff -r -x manifest -x 'private-ca.*' lost deployment; rm -r lost")
+    check("the directory is rebuilt from the hosts", not re.search("Chang|Updated|Restarting", output), output)
+
+
+def change_authority(lab):
+    old = lab.read(lab.app_host, "/etc/holdfast/ca.pem")
+    with undisturbed(lab, "the change of the CA"):
+        operate(lab, CHANGES.change_ca)
+    trusted = "".join(lab.read(node.host, "/etc/redis/ca.pem") for node in lab.shards[0])
+    check("no server trusts the old CA", old not in trusted, trusted)
+
+
 def change_settings(lab):
     node = lab.master(0)
     conf = f"deployment/{node.host}{lab.conf_of(node)}"
@@ -65,8 +87,7 @@ def change_settings(lab):
         check("no node restarted", run_ids(lab.nodes) == before, before)
         text = lab.read(lab.app_host, lab.config)
         check("edits on a host and in the directory are merged", "# on the host" in text and "# shared" in text, text)
-        output = operate(lab, "deploy").replace(f" This host has {FINISHED}.", "")
-        expect("a repeated install", output.splitlines(), ["Installed."] * 4)
+        repeat(lab)
         for line, reason in [("maxmemroy 1gb", "rejects 'maxmemroy'"), ("dir /tmp", "could lose its data")]:
             output = operate(lab, f"echo '{line}' >>{conf}; deploy", status=1)
             check(f"install refuses '{line}'", reason in output, output)
@@ -211,4 +232,5 @@ def reinstall_blindly(lab):
 
 
 STEPS = {"blind": reinstall_blindly, "settings": change_settings, "rotate": rotate, "disorder": rotate_out_of_order,
-         "renew": renew, "expire": expire, "add-tls": add_tls, "rebuild": replace_in_place, "replace": replace}
+         "renew": renew, "expire": expire, "add-tls": add_tls, "rebuild": replace_in_place, "replace": replace,
+         "repeat": repeat, "recover": recover, "change-ca": change_authority}

@@ -82,8 +82,11 @@ class DebianTerminal(Terminal):
         self.lab = lab
 
     def start(self, name, block, host, **variables):
+        return self.start_script(name, self._script(block, variables), host)
+
+    def start_script(self, name, script, host):
         with Path(self.lab.folder, f"{name}.log").open("a") as log:
-            return BoxProcess(self.lab.hosts[host].command(self._script(block, variables)), stdin=subprocess.DEVNULL,
+            return BoxProcess(self.lab.hosts[host].command(script), stdin=subprocess.DEVNULL,
                               stdout=log, stderr=log, start_new_session=True)
 
     def attempt(self, block, host, services=None, **variables):

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows upgrading.md on a deployment that the previous release has generated and installed."""
+import contextlib
+import os
 import shutil
+import subprocess
 
 import upgrade_load as apps
 from debian_changes import SPARE_HOST, operate, run_ids
@@ -9,6 +12,22 @@ from debian_lab import DEPLOYMENT, SERVER_HOSTS, check
 from debian_load import INTERVAL_SECONDS, undisturbed
 from operator_steps import expect
 from pages import PATCHING, UPGRADING
+
+
+def old_version():
+    return subprocess.check_output(["dpkg-deb", "-f", os.environ["OLD_PACKAGE"], "Version"], text=True).strip()
+
+
+@contextlib.contextmanager
+def old_installer(hosts):
+    """The installer of 1.2.0 crashes if a server answers, so root must reach none meanwhile."""
+    hosts = list(hosts) if old_version() == "1.2.0" else []
+    for host in hosts:
+        host.run("nft 'add table ip old; add chain ip old out { type filter hook output priority 0; }; "
+                 "add rule ip old out skuid 0 tcp dport { 6379-6381, 26379 } drop'", "root")
+    yield
+    for host in hosts:
+        host.run("nft delete table ip old", "root")
 
 
 def versions(lab):
@@ -26,13 +45,17 @@ def install_packages(lab):
     check("the packages restarted no server", run_ids(lab.nodes + lab.sentinels) == processes, processes)
 
 
+def update_directory(lab):
+    operate(lab, UPGRADING.servers, apps=SPARE_HOST)
+
+
 def update_servers(lab):
     def allowed():
         return {node.ask("ACL", "DRYRUN", "holdfast", "PSUBSCRIBE", "celery*") == b"OK" for node in lab.nodes}
 
     expect("PSUBSCRIBE under the old ACL", allowed(), {False})
     processes = run_ids(lab.nodes)
-    operate(lab, UPGRADING.servers, apps=SPARE_HOST)
+    update_directory(lab)
     expect("PSUBSCRIBE under the new ACL", allowed(), {True})
     check("the new grants restarted no node", run_ids(lab.nodes) == processes, processes)
 
@@ -46,7 +69,7 @@ def add_settings(lab):
                 file.write(UPGRADING.guard_settings)
     path = lab.app.path(f"{DEPLOYMENT}/app{lab.config}")
     path.write_text(path.read_text().replace("failover:\n", settings))
-    operate(lab, UPGRADING.servers, apps=SPARE_HOST)
+    update_directory(lab)
     texts = [lab.read(host, lab.config) for host in (lab.app_host, SPARE_HOST)]
     check("both daemons have the new settings", all(settings in text for text in texts), texts)
 
@@ -64,11 +87,14 @@ def upgrade_holdfast(lab):
     lab.add_host(SPARE_HOST)
     lab.app.run(f"scp -r holdfast_*.deb deployment/app {SPARE_HOST}:")
     second = lab.hosts[SPARE_HOST]
-    second.run("sudo apt-get -y install ./holdfast_*.deb; sudo app/install; sudo holdfast status --wait-redundant 120")
+    with old_installer([second]):
+        second.run("sudo apt-get -y install ./holdfast_*.deb; sudo app/install")
+    changes = (update_servers, add_settings) if old_version() == "1.1.0" else (update_directory,)
+    second.run("sudo holdfast status --wait-redundant 120")
     load = apps.Load((apps.counter, apps.pipeline, apps.locked_session, apps.login_and_logout),
                      str(second.path(apps.PATH)), INTERVAL_SECONDS)
     with undisturbed(lab, "the upgrade of Holdfast"), load:
-        for step in (install_packages, update_servers, add_settings, restart_nodes):
+        for step in (install_packages, *changes, restart_nodes):
             step(lab)
         load.wait_for_progress()
     check(f"no request failed in {sum(load.rounds.values())} rounds on the second app host", not load.failures,

@@ -14,8 +14,10 @@ from upgrade_load import Load, connect, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CONFIGURATION = "/etc/holdfast/holdfastd.yaml"
-# What the previous release rejects.
-NEW_SETTINGS = ("sessionLeaseMilliseconds: 5000", "avoidSlowNodes: true", "spreadMasters: true")
+# What each earlier release rejects.
+NEW_SETTINGS = {"1.1.0": ("failover:\n  sessionLeaseMilliseconds: 5000", "failover:\n  avoidSlowNodes: true",
+                          "failover:\n  spreadMasters: true"),
+                "1.2.0": ("sentinel:\n  knowsRenamedCommands: true",)}
 
 
 def start_sentinel():
@@ -77,8 +79,10 @@ def downgrade_under_load():
 
     file = Path(CONFIGURATION)
     configuration, new_pid = file.read_text("ascii"), main_pid()
-    for setting in NEW_SETTINGS:
-        file.write_text(f"{configuration}failover:\n  {setting}\n", "ascii")
+    for setting in NEW_SETTINGS[output("dpkg-deb", "-f", f"{HERE}/old.deb", "Version").strip()]:
+        section = setting.splitlines()[0]
+        file.write_text(configuration.replace(section, setting) if section in configuration
+                        else f"{configuration}{setting}\n", "ascii")
         expect(follow(check), 78)
     file.write_text(configuration, "ascii")
     expect(follow(check), 0)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Follows the walkthrough for one topology. `walkthrough` starts this in new network and mount namespaces."""
+import contextlib
 import os
 import re
 import shutil
@@ -10,14 +11,19 @@ import traceback
 import children
 import resp
 from debian_changes import STEPS
+from debian_commands import run_every_command
+from debian_existing import follow_readme
 from debian_host import HERE, PACKAGES, Host
 from debian_lab import SERVER_HOSTS, DebianLab, check
-from debian_release import upgrade_holdfast
+from debian_mistakes import MISTAKES
+from debian_release import old_installer, upgrade_holdfast
 from debian_runbooks import RUNBOOKS
 from pages import CHANGES, WALKTHROUGH
 
 LIVES = {"plain": "reboot cold-start remove upgrade restore rebuild disorder",
-         "tls": "blind rotate renew replace patch expire", "1.1": "settings rotate add-tls", "previous": "release"}
+         "tls": "blind rotate renew recover change-ca replace patch expire",
+         "1.1": "settings typo rotate add-tls", "previous": "release", "existing": "",
+         "tour": "repeat unconfigured links signal second-copy rotate recover typo commands silent-peers"}
 
 
 def check_refusals(app: Host, server: str) -> None:
@@ -27,6 +33,8 @@ def check_refusals(app: Host, server: str) -> None:
             (f"holdfast generate $(cat deployment/hosts) --cluster --output second; scp -r second/{server} {server}:x\n"
              f"ssh {server} sudo x/install", "another deployment"),
             (f"sudo deployment/{server}/install", "Install its package first"),
+            ("printf '[Service]\\nExecStart=true\\n' | sudo tee /etc/systemd/system/valkey-server.service\n"
+             f"sudo systemctl daemon-reload; sudo deployment/{server}/install", "has Valkey's packages"),
             (f"sudo apt install -y redis-server redis-sentinel; sudo deployment/{server}/install", "for the host"),
             ("holdfast generate 10.0.0.4 10.0.0.5 10.0.0.6 --output other; redis-cli SET k v\n"
              "sudo other/10.0.0.4/install", "has data")]:
@@ -41,7 +49,7 @@ def install(lab: DebianLab, start: str, topology: str) -> None:
         shutil.copy(next(PACKAGES.glob("holdfast_*.deb")), lab.app.path("/srv/deploy"))
     generate = WALKTHROUGH.generate_cluster if lab.is_cluster else WALKTHROUGH.generate_sentinel
     command, packages = generate.splitlines()
-    if start == "tls":
+    if start in ("tls", "tour"):
         command += " --tls"
         # The package's own sentinel then answers on the hosts that are installed later.
         for host in SERVER_HOSTS:
@@ -50,7 +58,8 @@ def install(lab: DebianLab, start: str, topology: str) -> None:
         shutil.copy(HERE.parent / f"Compatibility/Fixtures/generated/1.1.0-{topology}.tar.gz",
                     lab.app.path("/srv/deploy/old.tar.gz"))
         command = "mkdir deployment; tar -xf old.tar.gz -C deployment"
-    lab.app.run(f"{WALKTHROUGH.prepare}{command}\n{packages}\n{WALKTHROUGH.install}")
+    with old_installer(lab.hosts.values()) if start == "previous" else contextlib.nullcontext():
+        lab.app.run(f"{WALKTHROUGH.prepare}{command}\n{packages}\n{WALKTHROUGH.install}")
     if start == "1.1":
         lab.app.run(f"{WALKTHROUGH.settle}{CHANGES.deploy}holdfast generate --update; deploy")
     lab.check_doctor("the installation")
@@ -70,7 +79,8 @@ def reboot(lab: DebianLab) -> None:
 
 def main(topology: str) -> None:
     children.exit_on_signals()
-    steps = {"reboot": reboot, "release": upgrade_holdfast, **RUNBOOKS, **STEPS}
+    steps = {"reboot": reboot, "release": upgrade_holdfast, "commands": run_every_command,
+             **RUNBOOKS, **STEPS, **MISTAKES}
     start = os.environ.get("START", "plain")
     names = os.environ.get("RUNBOOKS", LIVES.get(start, "")).split()
     if topology not in ("sentinel", "cluster") or start not in LIVES or not set(names) <= set(steps):
@@ -79,6 +89,9 @@ def main(topology: str) -> None:
     lab = DebianLab(is_cluster=topology == "cluster")
     try:
         lab.start()
+        if start == "existing":
+            follow_readme(lab)
+            return
         install(lab, start, topology)
         for name in names:
             steps[name](lab)
