@@ -24,7 +24,7 @@ jobs:
       matrix:
         suite:
           - core
-          - release
+          - core --debug
           - compatibility
           - host-loss
           - servers

@@ -44,21 +44,12 @@ debug_build() {
     -Xswiftc -index-store-path -Xswiftc "$products/index/store" "$@"
 }
 
-# Builds with the release's optimizations into $optimized_products. The separate directory has its own lock, so this
-# can run beside the tests.
+# The build that the packages and the benchmarks share, in $optimized_products. The separate directory has its own lock,
+# so this can run beside the debug build. The packages would strip debug information, so it generates none.
 optimized_products=$project/.build-optimized/release
 optimized_build() {
   local header_flags directory=${optimized_products%/*}
   precompile_headers "$directory" -O2
   "${release_build[@]:?}" --package-path "$project" --scratch-path "$directory" -debug-info-format none \
     "${header_flags[@]}" "$@"
-}
-
-# Sets $package_build to the command that builds into .build/release. The packages and the image strip debug
-# information, so it generates none.
-select_package_build() {
-  local header_flags
-  precompile_headers "$project/.build/release-headers" -O2
-  # shellcheck disable=SC2034
-  package_build=("${release_build[@]}" -debug-info-format none "${header_flags[@]}")
 }
