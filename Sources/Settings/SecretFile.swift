@@ -24,12 +24,13 @@ package final class SecretFile: Sendable {
   /// The content without a byte order mark and one trailing newline.
   ///
   /// Throws a ``SecretFileError`` when it cannot be read, is empty, over 64 KiB or not Unicode.
-  package func read() throws(SecretFileError) -> String {
+  package func read(followsLink: Bool = true) throws(SecretFileError) -> String {
     do throws(Files.Failure) {
       return try cached.withLock { cached throws(Files.Failure) in
         let stamp = try Files.stamp(path)
         if let cached, cached.stamp == stamp { return cached.secret }
-        let (bytes, readStamp) = try Files.read(path, bytesMax: Self.bytesMax)
+        let (bytes, readStamp) = try Files.read(
+          path, followsLink: followsLink, bytesMax: Self.bytesMax)
         let secret = try Self.secret(of: bytes)
         cached = Cached(stamp: readStamp, secret: secret)
         return secret

@@ -4,7 +4,7 @@ import Glibc
 /// A name in an open directory, reached without a symbolic link that a service could have made.
 ///
 /// Redis' user owns `/etc/redis`, so it could otherwise make root read or replace any file. It can
-/// also rename root's links there, so the directory decides, and not the link's owner. Holding the
+/// also rename root's links there, so no link in such a directory is trusted. Holding the
 /// descriptor prevents a swap after the check.
 final class DirectoryEntry {
   private static let serviceUsers = ["redis", "valkey", "holdfastd"]
@@ -33,10 +33,10 @@ final class DirectoryEntry {
     var linkCount = 0
     while let name = names.popFirst().map({ String($0) }) {
       if followsLink || !names.isEmpty, let target = entry.target(ofLink: name) {
-        if let user = entry.serviceUser {
+        if let user = entry.serviceUser(controlling: name) {
           throw SetupError(
             "\(path) leads through the symbolic link '\(name)', which the user \(user) could have "
-              + "made. Replace the link with the real file or directory.")
+              + "made. Replace the link with the real file, or with a bind mount.")
         }
         linkCount += 1
         guard linkCount <= linksMax else { throw SetupError("\(path) has a loop of links.") }
@@ -82,14 +82,15 @@ final class DirectoryEntry {
     return count < 0 ? nil : String(decoding: bytes[..<count], as: UTF8.self)
   }
 
-  /// A service's user that can change the directory; nil unless this process is root.
-  private var serviceUser: String? {
-    var status = stat()
-    guard geteuid() == 0, fstat(directory, &status) == 0 else { return nil }
-    return Self.serviceUsers.first { name in
-      guard let user = getpwnam(name)?.pointee else { return false }
-      return status.st_uid == user.pw_uid
-        || status.st_gid == user.pw_gid && status.st_mode & S_IWGRP != 0
+  /// A service's user that owns an entry or can replace it; nil unless this process is root.
+  func serviceUser(controlling name: String) -> String? {
+    var (parent, entry) = (stat(), stat())
+    guard geteuid() == 0, fstat(directory, &parent) == 0 else { return nil }
+    fstatat(directory, name, &entry, AT_SYMLINK_NOFOLLOW)
+    return Self.serviceUsers.first {
+      guard let user = getpwnam($0)?.pointee else { return false }
+      return [parent.st_uid, entry.st_uid].contains(user.pw_uid)
+        || parent.st_gid == user.pw_gid && parent.st_mode & S_IWGRP != 0
     }
   }
 }

@@ -20,9 +20,13 @@ struct Prober: Sendable {
     _ role: SetupRequest.Role?, login: SetupRequest.Login, tls: TLS?, map: AddressMap = AddressMap()
   ) throws(SetupError) {
     var credentials: Credentials?
-    if let role {
+    if let role, let file = login.passwordFile {
+      // Otherwise Redis' user could make root send any file to its server.
+      let entry = try DirectoryEntry.find(file, followsLink: true)
+      let exposed = entry.flatMap { $0.serviceUser(controlling: $0.name) == nil ? nil : $0.path }
       credentials = try ServerAccess.login(
-        login.username, login.passwordFile, "--\(role.rawValue)-password-file")
+        login.username, exposed ?? file, "--\(role.rawValue)-password-file",
+        followsLink: exposed == nil)
     }
     self.role = role
     self.map = map

@@ -8,12 +8,15 @@ import Settings
 
 /// Lets a command reach the servers directly, with the logins and TLS of a configuration file.
 package enum ServerAccess {
-  package static func login(_ user: String?, _ file: String?, _ origin: String) throws(SetupError)
+  package static func login(
+    _ user: String?, _ file: String?, _ origin: String, followsLink: Bool = true
+  ) throws(SetupError)
     -> Credentials?
   {
     guard let file else { return nil }
     do throws(SecretFileError) {
-      return Credentials(username: user, password: try SecretFile(file).read())
+      return Credentials(
+        username: user, password: try SecretFile(file).read(followsLink: followsLink))
     } catch {
       // The path is not quoted, because people pass the password itself by mistake.
       throw SetupError("Cannot use \(origin): \(error.reason).")

@@ -14,7 +14,7 @@ from process_lab import poll
 
 BLOCK_SECONDS = 90
 STAND_INS = {
-    "sudo": 'exec "$@"',
+    "sudo": '[ "$1" != -u ] || shift 2; exec "$@"',
     # The lab owns the processes, so this passes the request on and waits. Doctor's queries fail, as without systemd.
     "systemctl": '[[ $1 =~ ^(start|stop|restart)$ ]] && echo "$*" >&"$LAB_DESCRIPTOR" && read -r <&"$LAB_DESCRIPTOR"',
 }
