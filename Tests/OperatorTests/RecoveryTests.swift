@@ -74,8 +74,9 @@ struct RecoveryTests {
     for old in installed { #expect(try fixture.manifest(old.name).follows(old)) }
   }
 
-  @Test(arguments: [false, true]) func hostWithoutRecordRefusesSubstitute(isCluster: Bool) throws {
-    let fixture = try GeneratedFixture(isCluster: isCluster)
+  @Test(arguments: [false, true], [nil, "1.2.0"])
+  func hostWithoutRecordRefusesSubstitute(isCluster: Bool, release: String?) throws {
+    let fixture = try GeneratedFixture(isCluster: isCluster, release: release)
     let missing = try ["10.0.0.3", "app"].map(fixture.manifest)
     for name in Self.names.prefix(2) { _ = try fixture.record(name) }
     #expect(try fixture.recover().count == 2)
@@ -93,6 +94,18 @@ struct RecoveryTests {
     }
     #expect(try fixture.recover().map { $0.contains("CA's key") } == [true])
     #expect(fixture.files.filter { !$0.key.contains("/manifest") } == before)
+  }
+
+  @Test(.needsOpenSSL) func takesOnlyMissingCertificatesFromAnotherDirectory() throws {
+    let (fixture, other) = (
+      try GeneratedFixture(usesTLS: true), try GeneratedFixture(usesTLS: true)
+    )
+    for name in Self.names.dropFirst() { _ = try fixture.record(name) }
+    let kept = fixture.files["/tls/10.0.0.2.pem"]
+    #expect(try fixture.recover(certificates: "\(other.path)/tls").count == 1)
+    #expect(fixture.files["/tls/10.0.0.2.pem"] == kept)
+    #expect(fixture.files["/tls/10.0.0.1.pem"] == other.files["/tls/10.0.0.1.pem"])
+    try fixture.update { $0.renewsCertificates = true }
   }
 
   @Test func needsServerOfOneDeployment() throws {
@@ -122,9 +135,11 @@ extension GeneratedFixture {
   }
 
   /// Loses and rebuilds the directory. Returns the warnings.
-  fileprivate func recover() throws -> [String] {
+  fileprivate func recover(certificates: String? = nil) throws -> [String] {
+    var changes = GeneratedDirectory.Changes()
+    changes.certificates = certificates
     try FileTree.remove(path)
-    return try GeneratedDirectory.recover(path, from: records, .init(), programs: Self.programs)
+    return try GeneratedDirectory.recover(path, from: records, changes, programs: Self.programs)
       .warnings
   }
 }

@@ -37,6 +37,13 @@ struct Certificates {
     files["\(host).key"] = bundle.files[HostBundle.keyPath]
   }
 
+  /// Adds what is missing, and trusts the source's CA too. An old backup thus undoes no renewal.
+  mutating func complete(from source: String) throws(SetupError) {
+    let authorities = try FileTree.read("\(source)/\(Self.trusted)")
+    if files[Self.trusted]?.contains(authorities) == false { files[Self.trusted]? += authorities }
+    files.merge(try Certificates(directory: source).files) { own, _ in own }
+  }
+
   /// A host gets no key but its own.
   func add(to bundle: inout HostBundle) {
     bundle.files[bundle.authorityPath] = files[Self.trusted]

@@ -65,7 +65,7 @@ enum FileTree {
     guard isRemoved == true || errno == ENOENT else { throw failure("remove", path) }
   }
 
-  /// Returns a descriptor that excludes other processes until it is closed.
+  /// Returns a descriptor that excludes other processes until ``unlock(_:)``.
   static func lock(_ directory: String) throws(SetupError) -> Int32 {
     let descriptor = open(directory, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw failure("open", directory) }
@@ -74,6 +74,12 @@ enum FileTree {
       throw SetupError("Another command is using \(directory). Wait until it has finished.")
     }
     return descriptor
+  }
+
+  /// Closing is not enough while a program that is being started has a copy of the descriptor.
+  static func unlock(_ descriptor: Int32) {
+    flock(descriptor, LOCK_UN)
+    close(descriptor)
   }
 
   static func failure(_ action: String, _ path: String) -> SetupError {

@@ -40,6 +40,11 @@ package struct GeneratedDirectory {
     }
     let recovery = try Recovery(records: records)
     var directory = try recovery.directory()
+    var changes = changes
+    if let backup = changes.certificates, directory.manifest.usesTLS {
+      try directory.certificates.complete(from: backup)
+      changes.certificates = nil
+    }
     try directory.apply(changes, programs)
     try OutputFile.write(directory.output, toNew: path)
     var warnings = recovery.warnings
@@ -58,7 +63,7 @@ package struct GeneratedDirectory {
     -> [String]
   {
     let lock = try FileTree.lock(path)
-    defer { close(lock) }
+    defer { FileTree.unlock(lock) }
     let isLegacy = !FileTree.exists("\(path)/\(Manifest.fileName)")
     let manifest = try isLegacy ? LegacyDirectory.manifest(of: path) : Manifest(directory: path)
     guard manifest.host == nil, manifest.passwords[.admin] != nil else {

@@ -22,6 +22,8 @@ struct Manifest: Equatable {
   }
 
   static let fileName = "manifest"
+  /// Begins the history of a subdirectory that was recovered without its host's record.
+  static let unknownOrigin = "unknown"
   private static let format = "1"
   private static let historyCountMax = 1000
 
@@ -93,7 +95,8 @@ struct Manifest: Equatable {
           + "or move \(HostBundle(host: host).passwordPath(.redis)) away to replace that setup.")
     }
     let isDescendant =
-      installed.history.last.map { history.contains($0) } ?? own.starts(with: other)
+      installed.history.last.map { history.contains($0) }
+      ?? (own.starts(with: other) && history.first != Self.unknownOrigin)
     let inUse = other.prefix((installed.stage?.used ?? 0) + 1)
     guard revision >= installed.revision, isDescendant, own.starts(with: inUse) else {
       throw SetupError(

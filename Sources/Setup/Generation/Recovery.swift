@@ -41,19 +41,22 @@ struct Recovery {
   private var hosts: [String?] { newestServer.manifest.hosts + [nil] }
 
   var warnings: [String] {
-    let latest = Set(records.prefix(1).flatMap(\.manifest.history).suffix(1))
-    return hosts.compactMap { host in
-      let name = HostBundle(host: host).name
-      guard let own = records(of: host).first?.manifest else {
-        let origin = host == nil ? "the default settings" : "another server's settings"
-        return "Found no record for \(name)/, so it has \(origin), and is only for a blank host. "
-          + "Restore your edits in it before you install it."
-      }
-      guard own.revision < records[0].manifest.revision || !latest.isSubset(of: own.history) else {
-        return nil
-      }
-      return "\(name)/ lacks the last update. Check its settings, and repeat that change."
+    let latest = records[0]
+    let missing = hosts.filter { records(of: $0).isEmpty }.map { host in
+      let origin = host == nil ? "the default settings" : "another server's settings"
+      return
+        "Found no record for \(HostBundle(host: host).name)/, so it has \(origin), and is only "
+        + "for a blank host. Restore your edits in it before you install it."
     }
+    let differing = hosts.flatMap(records(of:)).filter {
+      $0.manifest.revision != latest.manifest.revision
+        || $0.manifest.history.last != latest.manifest.history.last
+    }
+    return missing
+      + differing.map {
+        "\($0.path) has an earlier or different update than \(latest.path). Check the settings "
+          + "in \($0.manifest.name)/ before you install it."
+      }
   }
 
   func directory() throws(SetupError) -> GeneratedDirectory {
@@ -75,11 +78,12 @@ struct Recovery {
       }
       // A host whose record is missing refuses these files, and so keeps its settings.
       directory.manifest.histories[bundle.name] =
-        own.reversed().flatMap(\.manifest.history).withoutDuplicates
+        own.isEmpty
+        ? [Manifest.unknownOrigin] : own.reversed().flatMap(\.manifest.history).withoutDuplicates
       directory.certificates.collect(from: bundle)
       directory.bundles.append(bundle)
     }
-    // During a change of the CA, the newest server has the right list.
+    // During a change of the CA, the newest server has the current ca.pem.
     directory.certificates.collect(from: try bundle(of: newestServer))
     return directory
   }

@@ -4,6 +4,9 @@ import RESP
 
 // Applies changed directives and certificates to a host's nodes and sentinel.
 extension Installer {
+  /// Long enough for a server to reject its file.
+  private static let startTime = Duration.seconds(2)
+
   /// - Parameters:
   ///   - changes: One list for each of ``servers``.
   ///   - waits: Whether a restarted server can become ready, which needs the masters.
@@ -79,20 +82,21 @@ extension Installer {
     let previous = try restart(server, recording: bundle[server].text) { file in
       for change in changes { change.apply(to: &file) }
     }
-    guard waits else { return }
+    let began = ContinuousClock.now
     let limit = server == .sentinel ? Self.failoverTime : Self.syncTime
     try await wait(for: manifest.hosts, limit: limit) { census in
       guard let reason = census.whyUnready([server.address(on: own)]) else { return nil }
       guard !changes.isEmpty, try host.hasFailed(server.unit) else {
-        return "\(reason); see journalctl -u \(server.unit)"
+        let isOver = !waits && .now > began + Self.startTime
+        return isOver ? nil : "\(reason); see journalctl -u \(server.unit)"
       }
       // Redis cannot check a file without starting from it.
       try restart(server, recording: recorded) { file in
         for change in changes { file.replace(change.key, with: previous.lines(of: change.key)) }
       }
       throw SetupError(
-        "\(server.unit) does not start with the changes in \(source)\(server.path), so it has its "
-          + "previous settings again. See journalctl -u \(server.unit).")
+        "\(server.unit) does not start with the changes in \(source)\(server.path), so install "
+          + "has undone those that need a restart. See journalctl -u \(server.unit).")
     }
   }
 

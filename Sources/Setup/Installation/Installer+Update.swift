@@ -36,6 +36,7 @@ extension Installer {
     }
     for (path, text) in bundle.files { try record.save(text, as: path) }
     try record.save(pending: [])
+    try record.save(manifest, stage: stage)
     try await finish(at: stage, masters: census.masters)
   }
 

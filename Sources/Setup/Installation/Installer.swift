@@ -68,7 +68,7 @@ package struct Installer {
       try host.requireNoUntrustedLinks(in: Array(staticFiles.keys) + servers.map(\.path))
       mkdir(InstallRecord.root, 0o700)
       let lock = try FileTree.lock(InstallRecord.root)
-      defer { close(lock) }
+      defer { FileTree.unlock(lock) }
       if let installed = try installedManifest() {
         try await update(from: installed)
       } else {
@@ -80,9 +80,12 @@ package struct Installer {
     }
   }
 
-  /// Ends the checks.
+  /// Ends the checks. A server may get new passwords even if the update then fails, so those are
+  /// recorded first. After any other failure, the host still accepts the previous directory.
   mutating func begin(at stage: PasswordStage) throws {
     hasBegun = true
+    let installed = record.isUnfinished ? nil : try record.manifest()
+    guard installed?.passwords != manifest.passwords || installed?.stage != stage else { return }
     try record.save(manifest, stage: stage)
   }
 

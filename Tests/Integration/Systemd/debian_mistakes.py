@@ -34,7 +34,8 @@ def plant_links(lab):
     for path in host.run("sudo find /etc/redis -type f ! -name '*~'").split():
         host.run(f"sudo mv {path} /etc/redis/kept; sudo -u redis ln -s /etc/secret {path}")
         outputs = [operate(lab, "deploy", status=1),
-                   host.run(f"sudo holdfast init {FIRST} --force --output {path}", status=1)]
+                   host.run(f"sudo holdfast init {FIRST} --force --output {path}", status=1),
+                   host.run(f"sudo holdfast init {FIRST} --redis-password-file {path}", status=1)]
         host.run(f"sudo mv /etc/redis/kept {path}")
         check(f"install and init refuse a link at {path}", all("symbolic link" in each for each in outputs), outputs)
     host.run("sudo grep -r 'for root only' /etc/redis", status=1)
@@ -66,10 +67,11 @@ def deploy_unusable_file(lab):
     """Only a restart can reveal this mistake."""
     server = (lab.sentinels or lab.nodes)[0]
     conf = f"deployment/{server.host}{lab.conf_of(server)}"
-    output = operate(lab, f"echo 'rename-command CONFGI x' >>{conf}; deploy", status=1)
-    check("install restores a server that does not start", "previous settings again" in output, output)
+    output = operate(lab, f"cp -a deployment backup; echo 'rename-command CONFGI x' >>{conf}\n"
+                          "holdfast generate --update; deploy", status=1)
+    check("install restores a server that does not start", "has undone" in output, output)
     poll("the server", lambda: server.ask("PING"))
-    lab.app.run(f"sed -i '$d' {conf}")
+    lab.app.run("rm -r deployment; mv backup deployment")
     repeat(lab)
     lab.spread_masters()
 
