@@ -45,7 +45,7 @@ extension Doctor {
   static let clusterChecks: [Check] =
     [
       coverage, openSlots, voters, shardReplicas, nodeTimeout, fullCoverage, emptyRestarts,
-      untaggedIndexes, seeds, replacedNodes, masterHosts, bus, shortNodeTimeout,
+      untaggedIndexes, seeds, replacedNodes, masterHosts, bus, shortNodeTimeout, chainedReplicas,
     ]
     + nodeChecks + shardChecks.map(forEachShard)
 
@@ -149,6 +149,25 @@ extension Doctor {
           "This is normal just after a restart. Otherwise the node cannot take part in a "
             + "failover: check that all nodes can reach its cluster bus port.")
       }
+  }
+
+  /// On Redis 8, a replica keeps following its old master if it hears of that node's demotion
+  /// before it hears from the new master.
+  private static let chainedReplicas: Check = { facts in
+    func source(of node: DeploymentFacts.Server) -> DeploymentFacts.Server? {
+      facts.reachableNodes.first {
+        $0.host == node.info["master_host"] && "\($0.port)" == node.info["master_port"]
+      }
+    }
+    return facts.replicas.compactMap { replica in
+      guard let middle = source(of: replica), let master = source(of: middle),
+        master.role == "master", let id = master.info[ClusterFacts.nodeIDField]
+      else { return nil }
+      return Finding(
+        .advice, "replica-chained", replica.address,
+        "it follows the replica \(middle.address) instead of the master",
+        "It cannot confirm writes or be promoted. Run CLUSTER REPLICATE \(id) on it.")
+    }
   }
 
   private static let shortNodeTimeout: Check = { facts in

@@ -29,6 +29,19 @@ struct ClusterCheckTests {
     return Doctor.examine(facts).map { "\($0.code) \($0.subject)" }
   }
 
+  @Test(arguments: ["a", "b"]) func namesTheFixForAReplicaOfAReplica(source: String) {
+    var facts = DeploymentFacts()
+    facts.cluster = ClusterFacts()
+    facts.nodes = [("a", nil), ("b", "a"), ("c", source)].map { (host: String, master: String?) in
+      var node = DeploymentFacts.server(host, 6379, master == nil ? "master" : "slave")
+      (node.info["master_host"], node.info["master_port"]) = (master, "6379")
+      node.info[ClusterFacts.nodeIDField] = "id-\(host)"
+      return node
+    }
+    let found = Doctor.examine(facts).filter { $0.advice.contains("CLUSTER REPLICATE id-a") }
+    #expect(found.map(\.subject) == (source == "b" ? ["c:6379"] : []))
+  }
+
   @Test func aHealthyClusterHasNoFindings() { #expect(findings { _ in } == []) }
 
   @Test func theRecommendedFeaturesAreOffered() {
