@@ -141,6 +141,7 @@ struct DirectoryUpdateTests {
     let (issuer, fixture) = (
       try GeneratedFixture(usesTLS: true), try GeneratedFixture(usesTLS: true)
     )
+    let oldKey = fixture.files["/tls/private-ca.key"]
     if !hasKey { try FileTree.remove("\(issuer.path)/tls/private-ca.key") }
     try fixture.update { $0.certificates = "\(issuer.path)/tls" }
     guard hasKey else {
@@ -151,6 +152,7 @@ struct DirectoryUpdateTests {
       return
     }
     try fixture.update { $0.renewsCertificates = true }
+    #expect(fixture.files["/tls/previous-ca.key"] == oldKey)
     #expect(fixture.files["/tls/ca.pem"] == issuer.files["/tls/ca.pem"])
     #expect(fixture.files["/tls/10.0.0.1.pem"] != issuer.files["/tls/10.0.0.1.pem"])
   }

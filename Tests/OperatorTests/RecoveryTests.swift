@@ -92,6 +92,8 @@ struct RecoveryTests {
     let before = fixture.files.filter {
       !$0.key.contains("/manifest") && !$0.key.contains("private-ca")
     }
+    let retired = try GeneratedFixture(usesTLS: true)
+    #expect(throws: SetupError.self) { try fixture.recover(certificates: "\(retired.path)/tls") }
     #expect(try fixture.recover().map { $0.contains("CA's key") } == [true])
     #expect(fixture.files.filter { !$0.key.contains("/manifest") } == before)
   }
@@ -102,7 +104,7 @@ struct RecoveryTests {
     )
     for name in Self.names.dropFirst() { _ = try fixture.record(name) }
     let kept = fixture.files["/tls/10.0.0.2.pem"]
-    #expect(try fixture.recover(certificates: "\(other.path)/tls").count == 1)
+    #expect(try fixture.recover(certificates: "\(other.path)/tls").count == 2)
     #expect(fixture.files["/tls/10.0.0.2.pem"] == kept)
     #expect(fixture.files["/tls/10.0.0.1.pem"] == other.files["/tls/10.0.0.1.pem"])
     try fixture.update { $0.renewsCertificates = true }

@@ -27,8 +27,6 @@ struct Certificates {
     files.sorted { $0.key > $1.key }.map { .init(path: "\(Self.directoryName)/\($0)", text: $1) }
   }
 
-  var canIssue: Bool { files["\(Self.authority).key"] != nil }
-
   /// The reverse of ``add(to:)``.
   mutating func collect(from bundle: HostBundle) {
     files[Self.trusted] = bundle.files[bundle.authorityPath]
@@ -37,11 +35,27 @@ struct Certificates {
     files["\(host).key"] = bundle.files[HostBundle.keyPath]
   }
 
-  /// Adds what is missing, and trusts the source's CA too. An old backup thus undoes no renewal.
-  mutating func complete(from source: String) throws(SetupError) {
-    let authorities = try FileTree.read("\(source)/\(Self.trusted)")
-    if files[Self.trusted]?.contains(authorities) == false { files[Self.trusted]? += authorities }
-    files.merge(try Certificates(directory: source).files) { own, _ in own }
+  /// Adds only what is missing from a backup, so that an old one undoes no renewal.
+  ///
+  /// - Returns: What the operator must still do, if anything.
+  mutating func complete(for hosts: [String], from backup: String?) throws -> String? {
+    let guide = "See 'Recovering the certificates' in guides/changes.md in the manual."
+    let missing = hosts.first { files["\($0).pem"] == nil }
+    guard let backup else {
+      if let missing { throw SetupError("No record has the certificate of \(missing). \(guide)") }
+      return "No host has the CA's key, which renewals and new addresses need. \(guide)"
+    }
+    let found = try Certificates(directory: backup).files
+    let issuer = try found["\(Self.authority).pem"] ?? FileTree.read("\(backup)/\(Self.trusted)")
+    files.merge(found) { own, _ in own }
+    guard files[Self.trusted]?.contains(issuer) == false else { return nil }
+    // It may have been retired because its key had leaked.
+    guard let missing else {
+      throw SetupError("The hosts do not trust the CA in \(backup). Omit --certificates. \(guide)")
+    }
+    files[Self.trusted]? += issuer
+    return "The hosts do not trust the CA in \(backup) yet. Run 'install --force' on all other "
+      + "hosts before you replace \(missing). \(guide)"
   }
 
   /// A host gets no key but its own.
@@ -63,7 +77,15 @@ struct Certificates {
       }
       var present = hosts.filter { FileTree.exists("\(source)/\($0).pem") }
       // This is how a deployment gets a new private CA.
-      if FileTree.exists("\(source)/\(Self.authority).key") { present.append(Self.authority) }
+      if FileTree.exists("\(source)/\(Self.authority).key") {
+        present.append(Self.authority)
+        if try FileTree.read("\(source)/\(Self.authority).key") != files["\(Self.authority).key"] {
+          // A mistaken import must not destroy the only copy of the key.
+          for suffix in ["pem", "key"] {
+            files["previous-ca.\(suffix)"] = files["\(Self.authority).\(suffix)"]
+          }
+        }
+      }
       for name in [Self.trusted] + present.flatMap({ ["\($0).pem", "\($0).key"] }) {
         files[name] = try FileTree.read("\(source)/\(name)")
       }

@@ -40,19 +40,15 @@ package struct GeneratedDirectory {
     }
     let recovery = try Recovery(records: records)
     var directory = try recovery.directory()
-    var changes = changes
-    if let backup = changes.certificates, directory.manifest.usesTLS {
-      try directory.certificates.complete(from: backup)
-      changes.certificates = nil
+    var (changes, warnings) = (changes, recovery.warnings)
+    if directory.manifest.usesTLS {
+      let (hosts, backup) = (directory.manifest.hosts, changes.certificates.take())
+      if let step = try directory.certificates.complete(for: hosts, from: backup) {
+        warnings.append(step)
+      }
     }
     try directory.apply(changes, programs)
     try OutputFile.write(directory.output, toNew: path)
-    var warnings = recovery.warnings
-    if directory.manifest.usesTLS, !directory.certificates.canIssue {
-      warnings.append(
-        "No host has the CA's key. If Holdfast created the CA, restore tls/private-ca.* from a "
-          + "backup, or change the CA, before you renew a certificate or use a new address.")
-    }
     return (directory.manifest.hosts, warnings)
   }
 
@@ -62,6 +58,10 @@ package struct GeneratedDirectory {
   package static func update(_ path: String, _ changes: Changes, programs: Programs) throws
     -> [String]
   {
+    guard FileTree.exists(path) else {
+      throw SetupError(
+        "\(path) does not exist. Name it with --output, or rebuild it with --recover.")
+    }
     let lock = try FileTree.lock(path)
     defer { FileTree.unlock(lock) }
     let isLegacy = !FileTree.exists("\(path)/\(Manifest.fileName)")

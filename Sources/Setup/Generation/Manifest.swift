@@ -99,6 +99,12 @@ struct Manifest: Equatable {
       ?? (own.starts(with: other) && history.first != Self.unknownOrigin)
     let inUse = other.prefix((installed.stage?.used ?? 0) + 1)
     guard revision >= installed.revision, isDescendant, own.starts(with: inUse) else {
+      guard history.first != Self.unknownOrigin || installed.history.first == Self.unknownOrigin
+      else {
+        throw SetupError(
+          "These files were recovered without this host's record, and would replace its settings. "
+            + "Repeat 'holdfast generate --recover' with that record.")
+      }
       throw SetupError(
         "This host has newer files, or changes from another copy of the directory, which these "
           + "files would undo. Use the directory that was installed last, or rebuild it as "

@@ -46,7 +46,7 @@ struct Recovery {
       let origin = host == nil ? "the default settings" : "another server's settings"
       return
         "Found no record for \(HostBundle(host: host).name)/, so it has \(origin), and is only "
-        + "for a blank host. Restore your edits in it before you install it."
+        + "for a blank host. Restore your edits in it, or repeat the recovery with that record."
     }
     let differing = hosts.flatMap(records(of:)).filter {
       $0.manifest.revision != latest.manifest.revision

@@ -69,7 +69,9 @@ struct Census {
       case .authentication:
         return "\(address) rejects these files' passwords. Check the address, and use the "
           + "deployment's current directory."
-      case .tls(let reason): return "The TLS connection to \(address) failed: \(reason)."
+      case .tls(let reason):
+        return "The TLS connection to \(address) failed: \(reason). To renew a certificate or "
+          + "change the CA, see guides/changes.md in the manual."
       default: break
       }
     }

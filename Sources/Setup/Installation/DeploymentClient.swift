@@ -65,8 +65,8 @@ struct DeploymentClient {
     return await earlier.census(of: manifest.hosts).mismatch != nil
   }
 
-  /// Tells the servers which generation this app host uses.
-  func record(generation: Int, on masters: [NodeAddress]) async throws {
+  /// Tells the servers which generation this app host uses. Returns whether a master accepted that.
+  func record(generation: Int, on masters: [NodeAddress]) async throws -> Bool {
     for master in masters {
       guard
         let host = Self.clients(in: try await require(["CLIENT", "INFO"], at: master)).first?.host
@@ -74,9 +74,9 @@ struct DeploymentClient {
       let command = [
         "SET", Self.receiptPrefix + host, "\(generation)", "EX", "\(Self.receiptSeconds)",
       ]
-      if try await ask(command, at: master) == .simple("OK") { return }
+      if try await ask(command, at: master) == .simple("OK") { return true }
     }
-    throw SetupError("No master could record that this host has the new passwords.")
+    return false
   }
 
   /// The generation of each app host whose daemon is connected.

@@ -53,24 +53,43 @@ extension Installer {
     }
     let address = server.address(on: own)
     var needsRestart = changes.contains { $0.command == nil }
-    var applied = ServerFile(text: try record.text(of: server.path) ?? "")
+    let recorded = ServerFile(text: try record.text(of: server.path) ?? "")
+    var applied = recorded
+    func save(_ key: String, from file: ServerFile) async throws {
+      try await client.require(["CONFIG", "REWRITE"], at: address)
+      applied.replace(key, with: file.lines(of: key))
+      try record.save(applied.text, as: server.path)
+    }
+    var reversals: [(key: String, command: [String])] = []
     for change in changes {
       guard let command = change.command else { continue }
-      if case .error(let text) = try await client.ask(command, at: address) {
-        guard text.contains("immutable") || text.contains("protected") else {
-          // The reply can quote a password.
-          throw SetupError("\(address) rejects '\(change.key)' in \(source)\(server.path).")
-        }
+      let reversal = try await reversal(of: command, at: address)
+      guard case .error(let text) = try await client.ask(command, at: address) else {
+        if let reversal { reversals.append((change.key, reversal)) }
+        try await save(change.key, from: bundle[server])
+        continue
+      }
+      if text.contains("immutable") || text.contains("protected") {
         needsRestart = true
         continue
       }
-      // If a later change fails, the operator may revert this one too.
-      try await client.require(["CONFIG", "REWRITE"], at: address)
-      applied.replace(change.key, with: bundle[server].lines(of: change.key))
-      try record.save(applied.text, as: server.path)
+      for (key, command) in reversals.reversed() {
+        try await client.require(command, at: address)
+        try await save(key, from: recorded)
+      }
+      // The reply can quote a password.
+      let reason = text.contains("Unknown option") ? "unknown name" : "invalid value"
+      throw SetupError("\(address) rejects '\(change.key)' in \(source)\(server.path): \(reason).")
     }
     if !needsRestart { log("Reconfigured \(server.unit) without a restart.") }
     return !needsRestart
+  }
+
+  /// The command that undoes a `CONFIG SET`; nil for a change of a user.
+  private func reversal(of command: [String], at address: NodeAddress) async throws -> [String]? {
+    guard command[0] == "CONFIG" else { return nil }
+    let reply = try await client.ask(["CONFIG", "GET", command[2]], at: address)
+    return reply.elements?.last?.text.map { command.dropLast() + [$0] }
   }
 
   private func restart(

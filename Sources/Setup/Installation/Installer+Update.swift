@@ -126,7 +126,8 @@ extension Installer {
       for path in Set(files.keys).subtracting(previous.map(\.0)) { try FileTree.remove(path) }
       for (path, text) in previous { try host.put(text, at: path) }
       try host.systemctl("daemon-reload")
-      throw error
+      throw SetupError(
+        "\(error) The new files are in \(source). This host keeps its previous ones.")
     }
     log("Updated \(files.keys.sorted().joined(separator: ", ")).")
     let keys = before.keys(differingFrom: try host.settings(at: bundle.settingsPath))

@@ -75,8 +75,9 @@ package struct Installer {
         try await setUpBlankHost()
       }
     } catch {
-      throw SetupError(
-        "\(error) " + (hasBegun ? "Correct that, and run install again." : "Nothing was changed."))
+      let retry =
+        "Correct that, run 'holdfast generate --update' after any edit, and install again."
+      throw SetupError("\(error) " + (hasBegun ? retry : "Nothing was changed."))
     }
   }
 
@@ -157,8 +158,12 @@ package struct Installer {
     switch role {
     case .app:
       try host.systemctl("start", units: units)
-      if stage.used > 0, let masters {
-        try await client.record(generation: stage.used, on: masters)
+      if stage.used > 0, masters != nil {
+        // A master rejects writes until a replica follows it.
+        try await wait(for: manifest.hosts, limit: Self.failoverTime) { census in
+          let isRecorded = try await client.record(generation: stage.used, on: census.masters ?? [])
+          return isRecorded ? nil : "no master accepts the record of this host's passwords"
+        }
       }
       report(isFinal: stage.used == manifest.newestGeneration)
     case .server(let own):

@@ -109,9 +109,10 @@ struct Generate: ParsableCommand {
       \((hosts + [Blueprint.appDirectory]).map { "  sudo \($0)/install" }.joined(separator: "\n"))
 
       """)
-    if rotatePasswords { put("Run that list three times, but not generate again.\n") }
-    if tls || certificates != nil {
-      put("Read that page first: turning TLS on needs an outage, and a new CA three updates.\n")
+    if rotatePasswords { put("Run these commands three times. Do not run generate again.\n") }
+    if recover == nil, tls || certificates != nil {
+      put(
+        "Turning TLS on needs an outage, and changing the CA needs three rounds. See that page.\n")
     }
   }
 

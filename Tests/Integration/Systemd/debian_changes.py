@@ -62,7 +62,7 @@ def repeat(lab):
 def recover(lab):
     lab.app.run("mv deployment lost")
     output = operate(lab, CHANGES.recover + "deploy", hosts=" ".join(node.host for node in lab.shards[0]))
-    lab.app.run("diff -r -x manifest -x 'private-ca.*' lost deployment; rm -r lost")
+    lab.app.run("diff -r -x manifest -x 'private-ca.*' lost deployment; rm -r lost records")
     check("the directory is rebuilt from the hosts", not re.search("Chang|Updated|Restarting", output), output)
 
 

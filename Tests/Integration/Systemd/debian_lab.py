@@ -15,6 +15,7 @@ from process_lab import poll
 SERVER_HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
 SENTINEL_PORT = 26379
 DEPLOYMENT = "/srv/deploy/deployment"
+VALKEY_GRANT = "+commandlog|get +commandlog|len"
 PROVISION = "apt-get update; apt-get -y install openssh-server sudo; systemctl enable --now ssh"
 
 
@@ -133,6 +134,12 @@ class DebianLab(OperatorSteps):
 
     def check_doctor(self, event):
         output = self.app.run(WALKTHROUGH.check)
+        # No file for both Redis and Valkey can name these commands, so the operator follows doctor's advice.
+        if f"SETUSER holdfast {VALKEY_GRANT}" in output:
+            for node in self.nodes:
+                node.ask("ACL", "SETUSER", "holdfast", *VALKEY_GRANT.split())
+                node.ask("CONFIG", "REWRITE")
+            output = self.app.run(WALKTHROUGH.check)
         check(f"doctor finds nothing after {event}", not re.search(r"(?m)^(CRITICAL|WARNING|ADVICE)", output), output)
 
     def unit_of(self, node):

@@ -64,16 +64,22 @@ def deploy_second_copy(lab):
 
 
 def deploy_unusable_file(lab):
-    """Only a restart can reveal this mistake."""
+    node, before = lab.nodes[0], setting(lab, "maxmemory")
+    output = operate(lab, f"cp -a deployment backup; echo 'hzz 1' >>deployment/{node.host}{lab.conf_of(node)}\n"
+                          "holdfast generate --update --maxmemory 400mb; deploy", status=1)
+    check("a rejected setting undoes the others", "'hzz'" in output and setting(lab, "maxmemory") == before, output)
+    lab.app.run("rm -r deployment; cp -a backup deployment")
+    # Only a restart can reveal the next mistake.
     server = (lab.sentinels or lab.nodes)[0]
     conf = f"deployment/{server.host}{lab.conf_of(server)}"
-    output = operate(lab, f"cp -a deployment backup; echo 'rename-command CONFGI x' >>{conf}\n"
+    output = operate(lab, f"echo 'rename-command CONFGI x' >>{conf}\n"
                           "holdfast generate --update; deploy", status=1)
     check("install restores a server that does not start", "has undone" in output, output)
     poll("the server", lambda: server.ask("PING"))
     lab.app.run("rm -r deployment; mv backup deployment")
-    repeat(lab)
     lab.spread_masters()
+    lab.check_doctor("a rejected change")
+    repeat(lab)
 
 
 def restart_with_silent_peers(lab):
