@@ -90,6 +90,30 @@ struct TokenRotationTests {
     }
   }
 
+  @Test("A rejected token behind unanswered commands gives no client another's reply")
+  func rejectedInPipeline() async throws {
+    let folder = try TestDirectory()
+    let arguments = setting("redis.passwordFile=\(try folder.write("token", "token-one"))")
+    try await withFixed({ $0.password = "token-one" }, arguments: arguments) { lab, daemon in
+      var clients: [LabClient] = []
+      for index in 0..<30 {
+        clients.append(try await daemon.connect())
+        try await clients[index].command("SET", "key\(index)", "\(index)")
+      }
+      lab.initialMaster.freeze()
+      for (index, client) in clients.enumerated() {
+        try await client.send(["GET", "key\(index)"])
+        if index == 4 { try folder.write("token", "token-two") }
+        // The commands must span the daemon's next check of the file.
+        try await Task.sleep(for: .milliseconds(80))
+      }
+      lab.initialMaster.thaw()
+      for (index, client) in clients.enumerated() {
+        #expect(try await client.receive() == .text("\(index)"))
+      }
+    }
+  }
+
   @Test("Commands, transactions and sessions work without CONFIG and CLIENT")
   func renamedCommands() async throws {
     let renamed = ["rename-command CONFIG \"\"", "rename-command CLIENT hidden-client"]

@@ -155,10 +155,11 @@ package final class FakeConnection {
   private func answerConnection(_ name: String, _ command: [String]) -> Bool {
     switch name {
     case "AUTH":
-      isAuthenticated = command.last == master.password
-      if isAuthenticated {
+      if command.last == master.password {
+        isAuthenticated = true
         outbox.writeSimple("OK")
-      } else {
+      } else if outbox.isEmpty {
+        // Redis 7.2 omits this error behind an unsent reply.
         outbox.writeError("WRONGPASS invalid username-password pair or user is disabled.")
       }
     case "HELLO":
@@ -172,7 +173,7 @@ package final class FakeConnection {
         outbox.writeError("NOAUTH HELLO must be called with the client already authenticated")
         break
       }
-      version = command.count > 1 && command[1] == "3" ? .three : .two
+      if command.count > 1 { version = command[1] == "3" ? .three : .two }
       outbox.writeMapHeader(4, version)
       outbox.writeBulk("version")
       outbox.writeBulk("7.0.15")

@@ -8,6 +8,7 @@ struct Reauthenticator: UpstreamComponent {
 
   /// A request of this size arrives in one packet, so no other client's `PUBLISH` runs within it.
   private static let uninterruptedBytesMax = 1024
+  private static let omittedError = "WRONGPASS invalid username-password pair or user is disabled."
 
   func reauthenticateLinks() {
     guard upstream.rotation.isPending, now >= upstream.rotation.nextAttemptMilliseconds,
@@ -66,7 +67,12 @@ struct Reauthenticator: UpstreamComponent {
   private func sendAuth(_ credentials: Credentials, on link: Link, for client: ClientID) {
     link.reauthentication = Reauthentication(
       credentials: credentials, replyNumber: link.queue.countAtEnd)
-    Self.auth(credentials).withUnsafeBytes { upstream.enqueue($0, client, 0, .own, on: link) }
+    // Redis 7.2 and later send no error for a rejected `AUTH` while earlier replies are unsent
+    // (`acl.c`, `addAuthErrReply`), so each later client would get the next one's reply. `HELLO`
+    // reveals that gap, because every user may run it at any time, and it returns a map.
+    for command in [Self.auth(credentials), .command(["HELLO"])] {
+      command.withUnsafeBytes { upstream.enqueue($0, client, 0, .own, on: link) }
+    }
   }
 
   private static func auth(_ credentials: Credentials) -> [UInt8] {
@@ -82,7 +88,11 @@ struct Reauthenticator: UpstreamComponent {
     guard let credentials = link.reauthentication?.credentials else { return }
     link.reauthentication = nil
     guard reply.first == UInt8(ascii: "+") else {
-      let text = String(decoding: reply.dropFirst().prefix(256), as: UTF8.self)
+      let isOmitted = reply.first == UInt8(ascii: "*") || reply.first == UInt8(ascii: "%")
+      if isOmitted { _ = link.queue.takeReply() }
+      let text =
+        isOmitted
+        ? Self.omittedError : String(decoding: reply.dropFirst().prefix(256), as: UTF8.self)
       return upstream.rotation.recordRejection(
         credentials, Redaction.loginError(text, command: "AUTH"), at: now)
     }
