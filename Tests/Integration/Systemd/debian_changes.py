@@ -43,7 +43,9 @@ def accepted(lab, generation):
     for server in lab.nodes + lab.sentinels:
         with server.open() as connection:
             users = at_sentinels if server in lab.sentinels else at_nodes
-            replies = connection.pipeline([("AUTH", user, known[name][generation]) for user, name in users.items()])
+            # Redis 7.2 and later omit the error of an AUTH that follows another command in a pipeline.
+            replies = [connection.pipeline([("AUTH", user, known[name][generation])])[0]
+                       for user, name in users.items()]
         results |= {reply == b"OK" for reply in replies}
     return results
 

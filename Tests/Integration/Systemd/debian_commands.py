@@ -26,12 +26,16 @@ def leaves(command, path=()):
 
 class Tour:
     def __init__(self, lab):
-        self.lab = lab
+        self.lab, self.failed = lab, []
         self.unvisited = set(leaves(json.loads(lab.app.run("holdfast --experimental-dump-help"))["command"]))
 
     def run(self, name, arguments, pattern, host=None, user="root"):
-        output = (host or self.lab.app).run(f"sudo -u {user} holdfast {name} {arguments}")
-        check(f"holdfast {name}", re.search(pattern, output), output)
+        status, output = (host or self.lab.app).attempt(f"sudo -u {user} holdfast {name} {arguments}")
+        if status == 0 and re.search(pattern, output):
+            print(f"ok    holdfast {name}", flush=True)
+        else:
+            print(f"FAIL  holdfast {name}: expected {pattern!r}, got status {status} and\n{output}", flush=True)
+            self.failed.append(name)
         self.unvisited.remove(name)
 
     def settle(self):
@@ -57,7 +61,7 @@ class Tour:
         self.run("sessions stats", "", "Active sessions +[1-9]")
         self.run("sessions sweep", "", "(?i)without a TTL")
         self.run("sessions rekey", "--plain", r"\d")
-        self.run("sessions upgrade", "--yes", "(?i)key format")
+        self.run("sessions upgrade", "--yes", "upgrade is complete")
         self.run("sessions kill", f"<<<{first}", "(?i)revoked")
         self.run("sessions logout", "ann", "1 session")
 
@@ -69,7 +73,7 @@ class Tour:
         self.run("events", "", "master is")
         self.run("clients", "", "PID")
         self.run("report", "", "sentinel.addresses")
-        self.run("maintenance", "off", "(?i)fast failover")
+        self.run("maintenance", "off", "Maintenance is off")
 
     def failovers(self):
         self.run("switchover", "--yes --now", "switched")
@@ -111,4 +115,5 @@ def run_every_command(lab):
     tour = Tour(lab)
     for part in (tour.settle, tour.setup, tour.monitoring, tour.sessions, tour.failovers, tour.guard, tour.cluster):
         part()
+    check("every command succeeds", not tour.failed, tour.failed)
     check("every command has run", not tour.unvisited, f"add these to {__file__}: {sorted(tour.unvisited)}")

@@ -86,6 +86,7 @@ def restart_with_silent_peers(lab):
     """Neither a silent server nor an idle client confirms the end of its TLS connection."""
     lab.app.run(f"sudo install -g holdfastd deployment/tls/{FIRST}.* /etc/holdfast\n"
                 f"sudo tee -a {lab.config} <<END\nmetrics:\n  listen: {lab.app_host}:9100\n"
+                "  passwordFile: /etc/holdfast/redis.password\n"
                 f"  certificateFile: /etc/holdfast/{FIRST}.pem\n  keyFile: /etc/holdfast/{FIRST}.key\nEND\n"
                 "sudo systemctl restart holdfastd; sudo holdfast status --wait-redundant 120")
     context = ssl.create_default_context(cafile=lab.app.path("/etc/holdfast/ca.pem"))

@@ -37,6 +37,11 @@ def patch(lab):
         return [host.run("dpkg-query -W -f '${Version} ${db:Status-Status} ' sample; cat /etc/sample").strip()
                 for host in hosts]
 
+    def journal():
+        return "".join(host.guard_log() for host in hosts)
+
+    # No handover is possible in an earlier step that stops all hosts.
+    unfinished = journal().count("did not finish")
     # An operator's shell does not exit when a command fails.
     script = "set +e\n" + (PATCHING.settle_cluster if lab.is_cluster else PATCHING.settle_sentinel) + PATCHING.patch
     script = script.replace(" ".join(SERVER_HOSTS), " ".join(addresses))
@@ -49,8 +54,7 @@ def patch(lab):
         hosts[0].run("sudo rm /etc/broken")
         lab.run_with_reboots(script, addresses)
         expect("the packages", states(), ["2 installed edited"] * 3)
-    journal = "".join(host.guard_log() for host in hosts)
-    check("every handover finished", "did not finish" not in journal, journal)
+    check("every handover finished", journal().count("did not finish") == unfinished, journal())
 
 
 def upgrade_redis(lab):
