@@ -24,14 +24,17 @@ class Host:
     def __init__(self, address: str) -> None:
         self.number = address.rpartition(".")[2]
         self.disk = Path(tempfile.mkdtemp(dir=PACKAGES / "disks"))
+        self.port = f"port{next(BRIDGE_PORTS)}"
 
     def boot(self) -> None:
+        # Closing sockets keep the last boot's network namespace alive, and it would answer at the same address.
+        subprocess.run(["ip", "link", "delete", self.port], stderr=subprocess.DEVNULL, check=False)
         (self.disk / "pid").write_text("")
         self.box = subprocess.Popen(
             [HERE / "box", HERE / "install-host", "sleep", "infinity"],
             stdin=subprocess.DEVNULL, start_new_session=True,
             env={**os.environ, "BOX_DISK": str(self.disk), "BOX_SECONDS": str(LIFE_SECONDS), "number": self.number,
-                 "network": f"/proc/{os.getpid()}/ns/net", "port": f"port{next(BRIDGE_PORTS)}"})
+                 "network": f"/proc/{os.getpid()}/ns/net", "port": self.port})
         self.pid = wait_until("a booted host", lambda: (self.disk / "pid").read_text().strip(), 90)
         self.run("systemctl start --no-block multi-user.target", user="root")
 
