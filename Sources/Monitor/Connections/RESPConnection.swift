@@ -89,10 +89,24 @@ struct RESPConnection: Sendable {
               connectTimeoutMilliseconds: timeoutMilliseconds)
           ).connect(host: address.host, port: address.port)
         }
-      let channel = try await future.get()
+      let channel = try await channel(from: future)
       return RESPConnection(client: PipelinedClient(channel, setup), channel: channel)
     } catch {
       throw ConnectionError(failure: Self.failure(error, names.trouble(with: address.host)))
+    }
+  }
+
+  /// Gives up if the task is canceled, so that a stopping daemon does not wait for a silent host.
+  private static func channel(from attempt: EventLoopFuture<any Channel>) async throws
+    -> any Channel
+  {
+    let result = attempt.eventLoop.makePromise(of: (any Channel).self)
+    attempt.cascade(to: result)
+    result.futureResult.whenFailure { _ in attempt.whenSuccess { $0.close(promise: nil) } }
+    return try await withTaskCancellationHandler {
+      try await result.futureResult.get()
+    } onCancel: {
+      result.fail(CancellationError())
     }
   }
 
