@@ -23,6 +23,8 @@ struct SessionBacklog {
   private var activations: [(linkChoice: Int, entries: [Activation])] = []
   /// Clients that have disconnected while their commands are still running.
   private(set) var absent: [ClientID] = []
+  /// When background work first had a master to run on.
+  var firstWorkMilliseconds: Int64?
   /// The internal clients that run the daemon's own session commands.
   var ownClients: [OwnWork: ClientID] = [:]
 

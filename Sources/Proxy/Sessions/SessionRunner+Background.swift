@@ -3,6 +3,17 @@ import Sessions
 
 // The daemon's own session commands, which run on internal clients.
 extension SessionRunner {
+  private static let startupMillisecondsMax: Int64 = 500
+
+  /// A new daemon verifies its shards moments apart. A saved revocation that ran in between would
+  /// skip the shard with `sessions:active`, and its sessions would count until they expire.
+  private func isAwaitingFirstMasters(_ upstreams: [Upstream]) -> Bool {
+    let began = backlog.firstWorkMilliseconds ?? now
+    backlog.firstWorkMilliseconds = began
+    return now < began + Self.startupMillisecondsMax
+      && upstreams.contains { $0.ownsKeys && !$0.isUsable && !$0.pool.hasConnected }
+  }
+
   /// Starts a few revocation retries and cleanups at a time.
   func runOwnWork() {
     guard backlog.hasOwnWork else { return }
@@ -10,7 +21,7 @@ extension SessionRunner {
     let mayWrite = upstreams.contains {
       $0.isUsable && $0.held.conditions.sendVerdict(.continuation, .async) == .send
     }
-    guard mayWrite else { return }
+    guard mayWrite, !isAwaitingFirstMasters(upstreams) else { return }
     let client = ownClient(for: .ends)
     while client.sessionRuns.count < 16 {
       var operation: SessionOperation
