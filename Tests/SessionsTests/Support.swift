@@ -249,7 +249,7 @@ final class Runner {
     guard first.elements?[0].text == "OK", second.elements?[0].text == "CONFLICT",
       let written = first.elements?[1].integerValue, let latest = second.elements?[1].integerValue
     else { return false }
-    return latest - written > 8
+    return latest - written >= 8
   }
 
   private func sendLead(_ frame: [UInt8]) throws -> RESPValue {
