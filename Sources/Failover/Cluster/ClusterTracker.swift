@@ -118,10 +118,10 @@ package struct ClusterTracker: Sendable {
       outlook.update(ClusterInput(members: members, table: table, now: now), probes)
     }
     // The view goes first: workers must not wait for the log.
-    let input = ClusterInput(
+    var input = ClusterInput(
       members: members, table: table, now: now, silentMasters: silentHosts.addresses,
-      speeds: speeds,
-      outlook: outlook)
+      speeds: speeds, outlook: outlook)
+    input.crowdedHost = input.hostWithMostVoters
     var actions = publish(input, vacancy: vacancy, &notes)
     logQuorum(input, &notes)
     let keeper = maintenanceKeeper

@@ -94,7 +94,8 @@ struct ShardPublisher {
       input.confirmingVotes(for: shard, probes)
     }
     let replicas = ShardReplicas(
-      of: master, followers, probes, absentReplicas, slow: input.avoidedReplicas(of: master))
+      of: master, followers, probes, absentReplicas, slow: input.avoidedReplicas(of: master),
+      crowdedHost: input.crowdedHost)
     view.shardReplicas = replicas
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)

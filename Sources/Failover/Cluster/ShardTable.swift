@@ -187,6 +187,15 @@ struct ClusterInput {
   var silentMasters: Set<NodeAddress> = []
   var speeds = NodeSpeeds()
   var outlook = ElectionOutlook()
+  /// See ``hostWithMostVoters``, which is too costly to call for each shard.
+  var crowdedHost: String?
+
+  /// The host that has a majority of the masters with slots, if there is one.
+  var hostWithMostVoters: String? {
+    let voters = voters
+    return Dictionary(grouping: voters, by: \.address?.host)
+      .first { 2 * $0.value.count > voters.count }?.key
+  }
 
   func followers(of shard: ShardTable.Shard) -> [ClusterMember] {
     shard.followerIDs.compactMap { members[$0] }

@@ -40,6 +40,9 @@ extension MasterView {
     roster.map { $0.evidence != .current } ?? shardReplicas?.isClusterDown ?? false
   }
 
+  /// Whether this is the master of a cluster's shard.
+  package var isShard: Bool { shardReplicas != nil }
+
   /// False only if the master is known to have no replica that a failover could promote.
   package var mayBeReplaced: Bool {
     replicaCount > 0 || roster?.mayHavePromotable ?? (shardReplicas == nil)
@@ -67,7 +70,7 @@ extension MasterView {
   /// The set is not stored. It follows from the servers' latest reports, so hosts need not agree.
   ///
   /// - Parameter earlierOffset: The master's offset a moment ago. In a cluster, a replica that has
-  ///   not reached it is lagging.
+  ///   not reached it is lagging, and a majority of the masters has answered since it fell behind.
   package func inSyncCoverage(
     of offset: UInt64, _ connected: [ConnectedReplica], earlierOffset: UInt64
   ) -> ReplicaCoverage? {

@@ -9,6 +9,9 @@
 /// With in-sync durability, a replica is left out immediately if it refuses a connection, is in a
 /// full resync or was the master. One that is loading or joining is left out once a majority of the
 /// masters confirms that it was not promoted. A slow one is left out while it stays connected.
+///
+/// A host with most of the masters can hold an election alone when it is cut off, and its replica
+/// then has no rival. So that replica is left out only while it cannot stand for election.
 struct ShardReplicas: Sendable, Equatable {
   private struct Member: Equatable {
     var address: NodeAddress?
@@ -20,6 +23,8 @@ struct ShardReplicas: Sendable, Equatable {
     /// It does not answer, and the masters have confirmed that it was not promoted.
     var isLost = false
     var isSlow = false
+    /// Whether writes wait for it however far it lags.
+    var isOnCrowdedHost = false
 
     var isAvailable: Bool { isPromotable && !isDown }
   }
@@ -30,7 +35,7 @@ struct ShardReplicas: Sendable, Equatable {
 
   init(
     of master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes,
-    _ absent: AbsentReplicas, slow: Set<NodeAddress>
+    _ absent: AbsentReplicas, slow: Set<NodeAddress>, crowdedHost: String?
   ) {
     isClusterDown = master.isClusterDown
     func isChained(_ follower: ClusterMember) -> Bool {
@@ -41,13 +46,20 @@ struct ShardReplicas: Sendable, Equatable {
       return node.isChained(to: source, at: master.address, besides: others)
     }
     members = followers.map { follower in
-      Member(
+      let node = probes.identity(of: follower)
+      var member = Member(
         address: follower.address, isPromotable: follower.allowsFailover,
         isDown: follower.isFailed || probes.result(at: follower.address) == .failed(.refused),
-        isDetached: follower.isMaster || probes.identity(of: follower).map(Self.isDetached) == true
-          || isChained(follower),
-        isLost: absent.isPromotionRuledOut(follower) && probes.failure(of: follower) != nil,
-        isSlow: follower.address.map(slow.contains) ?? false)
+        isDetached: follower.isMaster || isChained(follower))
+      member.isOnCrowdedHost =
+        crowdedHost.map { $0 == follower.address?.host && $0 != master.address?.host } ?? false
+      if member.isOnCrowdedHost, !Self.isResynchronizing(follower, from: master, probes) {
+        return member
+      }
+      member.isDetached = member.isDetached || node.map(Self.isDetached) == true
+      member.isLost = absent.isPromotionRuledOut(follower) && probes.failure(of: follower) != nil
+      member.isSlow = !member.isOnCrowdedHost && follower.address.map(slow.contains) == true
+      return member
     }
   }
 
@@ -61,6 +73,18 @@ struct ShardReplicas: Sendable, Equatable {
   /// Until a restarted replica has loaded its data, `INFO` shows a master without any history.
   private static func isDetached(_ node: NodeIdentity) -> Bool {
     node.isDetachedReplica || node.isMaster && node.offset == 0 && node.secondOffset < 0
+  }
+
+  /// Whether a replica is loading, is receiving a snapshot, or has none of its master's history.
+  private static func isResynchronizing(
+    _ replica: ClusterMember, from master: ClusterMember, _ probes: ClusterProbes
+  ) -> Bool {
+    if case .failed(let failure) = probes.result(at: replica.address) { return failure.isLoading }
+    guard let node = probes.identity(of: replica), let source = probes.identity(of: master) else {
+      return false
+    }
+    return ![source.replicationID, source.secondReplicationID].contains(node.replicationID)
+      || source.replicas.contains { $0.address == replica.address && !$0.hasAcknowledged }
   }
 
   /// How many replicas could be elected now, if they are connected to the master.
@@ -104,7 +128,9 @@ struct ShardReplicas: Sendable, Equatable {
     // Waiting for the replicas that keep up also covers the failure of the first election.
     let awaited = online.filter { replica in
       let member = members.first { $0.address == replica.address }
-      return !replica.hasReached(offset) && (holderCount == 0 || replica.hasReached(earlierOffset))
+      let mustKeepUp = member?.isOnCrowdedHost == true && replica.hasAcknowledged
+      return !replica.hasReached(offset)
+        && (holderCount == 0 || mustKeepUp || replica.hasReached(earlierOffset))
         && member.map { $0.isAvailable && !($0.isSlow && hasHealthyHolder) } ?? true
     }
     let missing =

@@ -36,7 +36,7 @@ extension Upstream {
     askReplicas()
   }
 
-  /// Asks the control plane to renew the write lease, if the replicas do not.
+  /// Asks the control plane to confirm the master, if a replica lags or none renews the lease.
   private func askVoters() {
     guard held.shouldAskVoters(view, at: Instant(now)), view.isServing, !isFenced else { return }
     guard configuration.cluster != nil else {

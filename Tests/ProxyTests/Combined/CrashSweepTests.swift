@@ -10,9 +10,6 @@ import Testing
   private static let modes: [Scenario.Mode] = [.sentinel, .cluster]
   private static let events: [Scenario.Event] =
     [.replicaRestart, .replicaLag] + (TestRun.isLong ? [.replicaJoin, .replicaStall, .reboot] : [])
-  private static let lossRules: [Scenarios.Finding.Rule] = [
-    .lostWrite, .lostJob, .lostSession, .lostLock, .revivedSession, .wrongResult,
-  ]
   /// A restarted replica has loaded its old data by the time that the servers fail over.
   private static let whileLoadingMilliseconds: Int64 = 5000
 
@@ -53,16 +50,6 @@ import Testing
     simulation.runRounds()
     #expect(simulation.problems == [], "crash at \(time) ms")
     #expect(simulation.deployment.nodes(of: 0).master != 0, "crash at \(time) ms")
-    // Both faults together can outlast a logout's deadline. If the logout has left its tombstone
-    // despite the error, the session was revoked and not lost.
-    let logouts = simulation.run.exchanges.filter {
-      $0.kind == .logout && $0.effect == .notExecuted
-    }
-    let revoked: [String?] = logouts.map(\.command.key).filter {
-      simulation.deployment.value(of: $0)?.hasSuffix(":gone") == true
-    }
-    return simulation.run.findings.filter {
-      Self.lossRules.contains($0.rule) && !revoked.contains($0.exchange?.command.key)
-    }.map(\.text)
+    return simulation.losses
   }
 }

@@ -24,6 +24,8 @@ final class ScenarioSimulation {
   var crashDelayMilliseconds: Int64?
   /// The host that an event's first round applies to.
   var firstHost = 0
+  /// Runs before each round's faults, while the apps are served.
+  var beforeFaults: ((ScenarioSimulation) -> Void)?
   /// Runs when the last round's faults have ended, before the servers have settled.
   var afterLastFault: ((ScenarioSimulation) -> Void)?
   private var connections: [FakeClient] = []
@@ -32,7 +34,8 @@ final class ScenarioSimulation {
   private var busyUntil = Int64.max
   private var rig: Rig { deployment.rig }
 
-  init(_ scenario: Scenario, usesFastPaths: Bool = true) {
+  /// - Parameter revealsHosts: Whether a cluster's addresses show which nodes share a host.
+  init(_ scenario: Scenario, usesFastPaths: Bool = true, revealsHosts: Bool = false) {
     run = ScenarioRun(scenario, pauseMillisecondsMax: Self.pauseMillisecondsMax)
     let configure = { (configuration: inout ProxyConfiguration) in
       configuration.apply(scenario.settings)
@@ -40,13 +43,26 @@ final class ScenarioSimulation {
     }
     deployment =
       scenario.mode == .cluster
-      ? SimulatedShards(scenario, configure) : SimulatedSentinels(scenario, configure)
+      ? SimulatedShards(scenario, revealsHosts: revealsHosts, configure)
+      : SimulatedSentinels(scenario, configure)
     isSending = false
     advance(within: 5000) { deployment.isSettled && !rig.worker.awaitsMaster }
     advance(within: 300) { false }
     isSending = true
     connections = run.traffic.apps.map { _ in rig.connect() }
     nextSend = connections.indices.map { rig.now + Int64($0) * 7 }
+  }
+
+  /// Switches over until these nodes are the masters. Call this before the apps begin.
+  func place(masters: [Int]) {
+    isSending = false
+    defer { isSending = true }
+    for (shard, node) in masters.enumerated() where deployment.nodes(of: shard).master != node {
+      deployment.switchOver(to: node)
+      wait(for: "a switchover") {
+        deployment.nodes(of: shard).master == node && deployment.isSettled
+      }
+    }
   }
 
   func runRounds() {
@@ -68,6 +84,7 @@ final class ScenarioSimulation {
       busyUntil = rig.now
       wait(for: "current records") { deployment.areReplicasKnown }
     }
+    beforeFaults?(self)
     let fastFailovers = deployment.fastFailoverCount
     run.rounds.append(ScenarioRun.Round(start: rig.now))
     if let event = run.scenario.event {

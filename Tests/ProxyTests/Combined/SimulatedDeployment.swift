@@ -23,6 +23,8 @@ protocol SimulatedDeployment: AnyObject {
   func sentinel(onHost host: Int) -> ModelSentinel?
   /// `SENTINEL FAILOVER` or `CLUSTER FAILOVER`.
   func failOver(_ shard: Int)
+  /// The same, but this replica is promoted.
+  func switchOver(to node: Int)
   func add(replica: Int, to master: Int)
   func value(of key: String) -> String?
 }

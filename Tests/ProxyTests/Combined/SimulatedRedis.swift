@@ -59,7 +59,7 @@ final class SimulatedRedis: FakeCommands {
   var connectedReplicas: [ConnectedReplica] {
     replicas.sorted { $0.key < $1.key }.map { port, replica in
       ConnectedReplica(
-        address: NodeAddress(host: "127.0.0.1", port: port),
+        address: node.address(of: port),
         offset: replica.offset.map { UInt64($0) })
     }
   }
@@ -187,7 +187,8 @@ final class SimulatedRedis: FakeCommands {
   private var replicationInfo: String {
     let lines = replicas.sorted { $0.key < $1.key }.enumerated().map { index, replica in
       let state = replica.value.offset.map { "online,offset=\($0)" } ?? "wait_bgsave,offset=0"
-      return "slave\(index):ip=127.0.0.1,port=\(replica.key),state=\(state)"
+      let host = node.address(of: replica.key).host
+      return "slave\(index):ip=\(host),port=\(replica.key),state=\(state)"
     }
     let link = [
       "master_link_status:\(masterLink == .down ? "down" : "up")",

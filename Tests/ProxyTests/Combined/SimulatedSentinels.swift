@@ -86,6 +86,12 @@ final class SimulatedSentinels: SimulatedDeployment {
 
   func failOver(_ shard: Int) { model.sentinels.first(where: \.isAlive)?.commandFailover() }
 
+  func switchOver(to node: Int) {
+    model.nodes[node].isFavored = true
+    failOver(0)
+    model.after(1000...1000) { [model] in model.nodes[node].isFavored = false }
+  }
+
   func add(replica: Int, to master: Int) {
     model.nodes[replica].follow(model.nodes[master].port, at: model.now)
   }

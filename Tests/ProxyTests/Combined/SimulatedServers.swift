@@ -55,7 +55,7 @@ final class SimulatedServers {
   private var now: Int64 = 0
   private var nextHello: Int64 = 0
 
-  init(_ scenario: Scenario, firstPort: Int) {
+  init(_ scenario: Scenario, firstPort: Int, hosts: [Int: String] = [:]) {
     (self.scenario, self.firstPort) = (scenario, firstPort)
     random = SeededGenerator(seed: scenario.seed)
     let count = scenario.shardCount * (1 + scenario.settings.replicas)
@@ -63,7 +63,8 @@ final class SimulatedServers {
     nodes = (0...(spare ?? count - 1)).map { index in
       let isReplica = (scenario.shardCount..<count).contains(index)
       return ModelNode(
-        port: firstPort + index, master: isReplica ? firstPort + index % scenario.shardCount : nil)
+        port: firstPort + index, master: isReplica ? firstPort + index % scenario.shardCount : nil,
+        hosts: hosts)
     }
     instances = nodes.map { SimulatedRedis($0, minReplicas: scenario.settings.minReplicasToWrite) }
     states = instances.map(State.init)

@@ -35,16 +35,21 @@ final class SimulatedShards: SimulatedDeployment {
   /// See ``ScenarioRun/unmovedKeys``.
   private(set) var unmovedKeys: Set<String> = []
 
-  init(_ scenario: Scenario, _ configure: (inout ProxyConfiguration) -> Void) {
+  /// - Parameter revealsHosts: Whether the nodes' addresses show which of them share a host.
+  init(_ scenario: Scenario, revealsHosts: Bool, _ configure: (inout ProxyConfiguration) -> Void) {
+    var hosts: [Int: String] = [:]
+    for node in 0..<9 where revealsHosts {
+      hosts[7000 + node] = "127.0.0.\(1 + (node + node / 3) % 3)"
+    }
     model = SimulatedCluster(replicasEach: scenario.settings.replicas, seed: scenario.seed) {
-      NodeAddress(host: "127.0.0.1", port: 7000 + $0)
+      NodeAddress(host: hosts[7000 + $0] ?? "127.0.0.1", port: 7000 + $0)
     }
     model.gossipMilliseconds = 1..<40
     // This class holds the elections, because it knows the replicas' data.
     model.nodeTimeoutMilliseconds = .max / 2
     model.suspicionMilliseconds = scenario.timers.failureMilliseconds
     model.run(for: 10_000)
-    servers = SimulatedServers(scenario, firstPort: 7000)
+    servers = SimulatedServers(scenario, firstPort: 7000, hosts: hosts)
     if let spare = servers.spare { _ = model.addNode(at: servers.nodes[spare].address) }
     model.isReplicating = { [nodes = servers.nodes] in !nodes[$0].isMaster && nodes[$0].isInSync }
     host = SimulatedClusterHost(model, servers, configure)
@@ -101,6 +106,7 @@ final class SimulatedShards: SimulatedDeployment {
       }
     }
     isMajorityLost = lostMasters > 1 && !model.hasMajority
+    if isMajorityLost { electOnLostHost() }
     host.step()
     servers.advance(to: model.now)
   }
@@ -122,11 +128,25 @@ final class SimulatedShards: SimulatedDeployment {
     if let best = best(of: candidates) { model.promote(best) }
   }
 
+  /// A host that is off the network keeps running. If it has most of the masters, they replace the
+  /// remaining one with its replica on that host, whatever that replica lacks.
+  private func electOnLostHost() {
+    let lost = states.indices.filter {
+      servers.nodes[$0].isHostLost && servers.nodes[$0].isAlive
+        && isTimedOut($0, plus: Self.electionMilliseconds)
+    }
+    guard lost.count(where: { !model[$0].slots.isEmpty }) > 1 else { return }
+    for node in lost where model.master(of: node).map(lost.contains) == false {
+      model.promote(node)
+    }
+  }
+
   /// Passes the state of the process to the gossip model.
   private func updateCondition(_ index: Int) {
     let node = servers.nodes[index]
     let condition: SimulatedCluster.Condition =
       !node.isAlive ? .dead : node.isFrozen ? .frozen : .running
+    model.set(index, isCutOff: node.isHostLost)
     if condition != model.nodes[index].condition { model.set(index, condition) }
     if node.isIsolated {
       model.nodes[index].isStale = true
@@ -229,11 +249,15 @@ final class SimulatedShards: SimulatedDeployment {
     states[master].switchover = best(of: replicas).map { ($0, model.now) }
   }
 
+  func switchOver(to node: Int) {
+    states[nodes(of: node % 3).master].switchover = (node, model.now)
+  }
+
   /// One step of `holdfast switchover --spread`: returns a shard to its first master.
   func spreadMasters() {
     guard isSettled, migration == nil else { return }
     guard let first = (0..<3).first(where: { nodes(of: $0).replicas.contains($0) }) else { return }
-    states[nodes(of: first).master].switchover = (first, model.now)
+    switchOver(to: first)
   }
 
   func add(replica: Int, to master: Int) {

@@ -7,6 +7,8 @@ import ProxyTestKit
 /// A Redis of the modelled deployment: role, data and replication history.
 final class ModelNode {
   let server: FakeMaster
+  /// The host of each node of the deployment, by port. The default is the loopback address.
+  private let hosts: [Int: String]
   private(set) var isAlive = true
   /// The node that it copies; nil for a master.
   private(set) var master: Int?
@@ -47,7 +49,8 @@ final class ModelNode {
   /// What it held a moment ago, for replicas that lag.
   private var past: [(time: Int64, values: [Int: [String: String]], executed: [String])] = []
 
-  init(port: Int, master: Int?) {
+  init(port: Int, master: Int?, hosts: [Int: String] = [:]) {
+    self.hosts = hosts
     server = FakeMaster(port: port, runID: "run-\(port)-0")
     self.master = master
     history = "history-\(master ?? port)"
@@ -55,7 +58,7 @@ final class ModelNode {
   }
 
   var port: Int { server.port }
-  var address: NodeAddress { NodeAddress(host: "127.0.0.1", port: port) }
+  var address: NodeAddress { address(of: port) }
   var isMaster: Bool { master == nil }
   var offset: Int { server.store.executed.count }
   var isResponsive: Bool { isAlive && !isFrozen && !isIsolated }
@@ -63,11 +66,15 @@ final class ModelNode {
     isHostLost || isFrozen || isHeld ? .timedOut : isAlive ? nil : .refused
   }
 
+  func address(of port: Int) -> NodeAddress {
+    NodeAddress(host: hosts[port] ?? "127.0.0.1", port: port)
+  }
+
   func identity(replicas: Int) -> NodeIdentity {
     NodeIdentity(
       role: server.role, runID: server.runID, offset: UInt64(offset), replicationID: history,
       secondReplicationID: formerHistory, secondOffset: Int64(formerEnd),
-      master: master.map { NodeAddress(host: "127.0.0.1", port: $0) },
+      master: master.map(address(of:)),
       isLinkedToMaster: master != nil && isLinked, replicaCount: replicas)
   }
 

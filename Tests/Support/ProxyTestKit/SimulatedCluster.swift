@@ -19,6 +19,8 @@ package final class SimulatedCluster {
     package var hostFailure: ProbeFailure?
     /// Whether it receives no gossip.
     package var isStale = false
+    /// Whether its host is off the network, so that its gossip does not reach the other hosts.
+    fileprivate var isCutOff = false
     /// How many times its replication link has been closed.
     var reconnectCount = 0
   }
@@ -119,6 +121,12 @@ package final class SimulatedCluster {
     }
   }
 
+  package func set(_ index: Int, isCutOff: Bool) {
+    guard isCutOff != nodes[index].isCutOff else { return }
+    nodes[index].isCutOff = isCutOff
+    if !isCutOff { broadcast(index) }
+  }
+
   /// Makes a node receive gossip from all the others.
   package func catchUp(_ index: Int) {
     nodes[index].isStale = false
@@ -196,7 +204,9 @@ package final class SimulatedCluster {
   private func gossip(from sender: Int, to receiver: Int) {
     guard sender != receiver else { return }
     after(Int64(random.number(in: gossipMilliseconds))) { [unowned self] in
-      guard nodes[receiver].condition == .running, !nodes[receiver].isStale else { return }
+      guard nodes[receiver].condition == .running, !nodes[receiver].isStale,
+        nodes[sender].isCutOff == nodes[receiver].isCutOff
+      else { return }
       learn(self[sender], of: sender, at: receiver)
     }
   }

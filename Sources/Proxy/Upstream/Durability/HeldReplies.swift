@@ -146,6 +146,7 @@ struct HeldReplies {
   mutating func wantSessionLease(at now: Instant) { writeLease?.wantForSessions(at: now) }
 
   mutating func shouldAskVoters(_ view: MasterView, at now: Instant) -> Bool {
+    if lag.shouldAskVoters(at: now.milliseconds) { return true }
     guard writeLease?.term.isRenewalDue(at: now) == true else { return false }
     let since = writeLeaseAwaitedSince(at: now)
     return writeLease?.shouldAskVoters(awaitedSince: since, view, at: now) ?? false
@@ -212,7 +213,9 @@ struct HeldReplies {
   ) -> Bool {
     let answer = barrier.answered(reply, at: now)
     conditions.isUnresponsive = false
-    if let progress = answer?.progress { lag.observe(offset: progress.offset, at: now) }
+    if let (offset, replicas) = answer?.progress {
+      lag.observe(offset: offset, replicas, view, at: now)
+    }
     let askedAt = Instant(barrier.asked.milliseconds)
     // A session lease is a request for safety over availability.
     let probation = ReplicaRenewal.probation(within: hasSessionLease ? nil : shortestLeaseWait)
