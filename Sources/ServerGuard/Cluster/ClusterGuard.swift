@@ -48,10 +48,19 @@ struct ClusterGuard: GuardedTopology {
   }
 
   func promote(_ replica: NodeAddress, replacing master: NodeAddress) async throws {
-    guard let saved = try file.savedTable(usesTLS: usesTLS),
-      let survey = ClusterStart(saved: saved, running: await tables(knownTo: saved))?.survey,
+    let saved = try file.savedTable(usesTLS: usesTLS) ?? ClusterNodeTable(nodes: [])
+    let answers = await answers(knownTo: saved)
+    guard let survey = ClusterStart(saved: saved, running: answers.values)?.survey,
       !survey.isAnswering(survey.own), survey.replicas.contains(replica)
     else { throw GuardError("\(replica) is not a replica of the stopped master \(master)") }
+    if !survey.hasMajority {
+      let stopped = await Answers(of: Array(answers.failures.keys)) { [nodes] in
+        await nodes.isStopped($0, after: answers.failures[$0])
+      }
+      let silent = SilentNodes(
+        saved: saved, running: answers.values, stopped: Set(stopped.values.filter(\.value).keys))
+      if let obstacle = silent.takeoverObstacle(for: replica) { throw GuardError(obstacle) }
+    }
     let connection = try await nodes.connect(to: replica)
     try await connection.require(["CLUSTER", "FAILOVER", "FORCE"])
     if !survey.hasMajority {
@@ -128,10 +137,13 @@ struct ClusterGuard: GuardedTopology {
   }
 
   private func tables(knownTo saved: ClusterNodeTable) async -> [NodeAddress: ClusterNodeTable] {
+    await answers(knownTo: saved).values
+  }
+
+  private func answers(knownTo saved: ClusterNodeTable) async -> Answers<ClusterNodeTable> {
     await nodes.discover(
       from: seeds + saved.nodes.compactMap(\.address), peers: { $0.nodes.compactMap(\.address) },
-      table
-    ).values
+      table)
   }
 
   @Sendable private func table(at address: NodeAddress) async throws -> ClusterNodeTable {
