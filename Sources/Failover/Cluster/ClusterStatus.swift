@@ -13,6 +13,7 @@ package struct ClusterStatus: Sendable, Equatable {
     /// From its last answer.
     var runID: String?
     var uptimeMilliseconds: Int64 = 0
+    var hasDiskError = false
   }
 
   package struct Shard: Sendable, Equatable {
@@ -24,6 +25,8 @@ package struct ClusterStatus: Sendable, Equatable {
     package var replicas: [Replica]
     /// Since when it has been served or not, in milliseconds of the monotonic clock.
     package var sinceMilliseconds: Int64?
+    /// See ``ShardPublisher/wasHandedOver``.
+    var wasHandedOver = false
 
     /// Why it is not served; nil if it is.
     package var reason: String? { view.unavailableReason }
@@ -149,8 +152,9 @@ extension ClusterTracker {
       else { continue }
       let input = ClusterInput(members: members, table: table, now: 0)
       if let (alive, needed) = input.quorum(probes), alive < needed {
-        return
-          "more masters to recover (this host reaches \(alive), and a failover needs \(needed))"
+        return "more masters to recover (this host reaches \(alive), and a failover needs "
+          + "\(needed)); if their hosts are powered off, an operator can send CLUSTER FAILOVER "
+          + "TAKEOVER, as guides/cold-start.md describes"
       }
       let alternative =
         shard.promotableCount == 0
@@ -196,13 +200,14 @@ extension ClusterTracker {
         isPromotable: member.isPromotable(probes),
         lagBytes: lastReport(of: shard.masterID)?.lagBytes(of: lastReport(of: id), at: address),
         runID: lastReport(of: id)?.runID,
-        uptimeMilliseconds: lastReport(of: id)?.uptimeMilliseconds ?? 0)
+        uptimeMilliseconds: lastReport(of: id)?.uptimeMilliseconds ?? 0,
+        hasDiskError: lastReport(of: id)?.hasDiskError ?? false)
     }
     let reported = reportedView(ofShard: index)
     let since =
       reported.state == view.shards[index].state ? publishers[index].sinceMilliseconds : nil
     return ClusterStatus.Shard(
       index: index, view: reported, epoch: shard.epoch, slots: shard.slots,
-      replicas: replicas, sinceMilliseconds: since)
+      replicas: replicas, sinceMilliseconds: since, wasHandedOver: publishers[index].wasHandedOver)
   }
 }

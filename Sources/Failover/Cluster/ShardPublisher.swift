@@ -7,11 +7,16 @@ struct ShardPublisher {
   private static let electionMilliseconds: Int64 = 3000
   /// How long a failover must be impossible before requests fail, in case a report was outdated.
   static let impossibleMilliseconds: Int64 = 1500
+  /// A fault can end just before this host learns of the failover that it caused.
+  private static let faultMemoryMilliseconds: Int64 = 2000
 
   private(set) var view = MasterView.initial
   /// Since when the shard has been served, or not served.
   private(set) var sinceMilliseconds: Int64?
   private(set) var settledOffset = SettledOffset()
+  /// Whether the previous master was replaced although it had no fault, and so on purpose.
+  private(set) var wasHandedOver = false
+  private var faultSeenAt = Int64.min / 2
   private var masterID: String?
   /// The generation that was last served.
   private var served: (generation: UInt64, address: NodeAddress, masterID: String)?
@@ -71,6 +76,8 @@ struct ShardPublisher {
       isNewlyPromoted = masterID != nil && master.id != masterID
       view.isFormerMasterResponsive =
         isNewlyPromoted && restart == nil && isHealthy(masterID, input, probes)
+      wasHandedOver =
+        view.isFormerMasterResponsive && input.now - faultSeenAt >= Self.faultMemoryMilliseconds
       (masterID, view.address, view.runID) = (master.id, master.address, nil)
       view.generation += 1
       settledOffset = SettledOffset()
@@ -79,6 +86,7 @@ struct ShardPublisher {
     confirmation.update(&view, at: input.now) { input.confirmingVotes(for: shard, probes) }
     view.runID = view.runID ?? runID
     if probes.failure(of: master) != nil { isNewlyPromoted = false }
+    if Self.hasFault(master, input, probes) { faultSeenAt = input.now }
     answeringSince = runID == nil ? nil : answeringSince ?? input.now
 
     let followers = input.followers(of: shard)
@@ -130,6 +138,14 @@ struct ShardPublisher {
       current[address] = current[address] == true || follower.isPromotable(probes)
     }
     notes += replicaChanges.notes(current, includesNew: false).map { .common($0) }
+  }
+
+  /// A failed probe does not count, because a busy app host can cause it.
+  private static func hasFault(
+    _ master: ClusterMember, _ input: ClusterInput, _ probes: ClusterProbes
+  ) -> Bool {
+    master.isFailed || master.isClusterDown || probes.identity(of: master)?.hasDiskError == true
+      || master.address.map(input.silentMasters.contains) == true
   }
 
   private func isHealthy(_ id: String?, _ input: ClusterInput, _ probes: ClusterProbes) -> Bool {

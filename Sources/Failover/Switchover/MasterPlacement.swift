@@ -45,7 +45,7 @@ package struct MasterPlacement: Sendable {
   /// Call this regularly, also to record changes that cause no move.
   package mutating func decide(_ facts: PlacementFacts, now: Int64) -> Decision {
     record(facts, now)
-    let spread = spreadsMasters && facts.allowsMoves ? nextSpread(facts) : nil
+    let spread = spreadsMasters && facts.allowsMoves ? nextSpread(facts, now) : nil
     if spread != pending?.move { pending = spread.map { ($0, now) } }
     guard facts.allowsMoves else { return .stay }
     for shard in facts.shards where avoidsSlowMasters {
@@ -63,8 +63,13 @@ package struct MasterPlacement: Sendable {
       var history = histories[shard.id] ?? History(master: shard.master)
       if history.master.address != shard.master.address {
         history.changedAt = now
-        if facts.speeds.slow.contains(history.master.address) { history.flapping.record(at: now) }
-        vacated.add(history.master, now: now)
+        let wasSlow = facts.speeds.slow.contains(history.master.address)
+        if wasSlow { history.flapping.record(at: now) }
+        if shard.wasHandedOver, !wasSlow {
+          vacated.handedOver(history.master, now: now)
+        } else {
+          vacated.failed(history.master, now: now)
+        }
       }
       history.master = shard.master
       histories[shard.id] = history
@@ -87,7 +92,7 @@ package struct MasterPlacement: Sendable {
       facts.isCluster || healthy.count == candidates.count
     else { return nil }
     func cost(_ node: NodeAddress) -> Int {
-      vacated.contains(node.host)
+      vacated.contains(node.host, at: now)
         ? .max : facts.shards.count { $0.master.address.host == node.host }
     }
     let lowest: Int? = healthy.map(cost).min()
@@ -96,15 +101,19 @@ package struct MasterPlacement: Sendable {
       successors: healthy.filter { cost($0) == lowest })
   }
 
-  private func nextSpread(_ facts: PlacementFacts) -> MasterSpread.Move? {
+  private func nextSpread(_ facts: PlacementFacts, _ now: Int64) -> MasterSpread.Move? {
     guard facts.shards.allSatisfy(\.master.isReady) else { return nil }
     let unready: [String] = facts.replicas.filter { !$0.isReady }.map(\.address.host)
     let barred = facts.slowHosts.union(unready)
     let shards: [MasterSpread.Shard] = facts.shards.map { shard in
+      // If the new master were slow again, no daemon could replace it.
+      guard histories[shard.id]?.flapping.obstacle(at: now) == nil else {
+        return (shard.master.address, [])
+      }
       let targets = shard.replicas.filter(\.isPromotable).map(\.address)
       return (
         shard.master.address,
-        targets.filter { !barred.contains($0.host) && !vacated.contains($0.host) }
+        targets.filter { !barred.contains($0.host) && !vacated.contains($0.host, at: now) }
       )
     }
     return MasterSpread.plan(shards).first

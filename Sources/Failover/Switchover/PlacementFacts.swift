@@ -5,7 +5,7 @@ package struct PlacementFacts: Sendable {
   struct Node: Sendable {
     let address: NodeAddress
     var runID: String?
-    /// Whether a master is served, or a replica is linked to it.
+    /// Whether a master is served, or a replica is linked to it and can save to disk.
     var isReady = true
     var isDown = false
     var isPromotable = true
@@ -17,6 +17,8 @@ package struct PlacementFacts: Sendable {
     let id: Int
     var master: Node
     var replicas: [Node]
+    /// Whether the previous master had no fault when it was replaced.
+    var wasHandedOver = true
   }
 
   var isCluster = true
@@ -49,16 +51,21 @@ extension PlacementFacts {
     for shard in cluster.owners.sorted(by: { firstSlot($0) < firstSlot($1) }) {
       let replicas = shard.replicas.map {
         Node(
-          address: $0.address, runID: $0.runID, isReady: $0.isLinked, isDown: $0.failure != nil,
-          isPromotable: $0.isPromotable, uptimeMilliseconds: $0.uptimeMilliseconds)
+          address: $0.address, runID: $0.runID, isReady: $0.isLinked && !$0.hasDiskError,
+          isDown: $0.failure != nil, isPromotable: $0.isPromotable,
+          uptimeMilliseconds: $0.uptimeMilliseconds)
       }
-      add(shard.index, shard.view, replicas.sorted { $0.address.host < $1.address.host })
+      add(
+        shard.index, shard.view, replicas.sorted { $0.address.host < $1.address.host },
+        wasHandedOver: shard.wasHandedOver)
     }
   }
 
-  private mutating func add(_ id: Int, _ view: MasterView, _ replicas: [Node]) {
+  private mutating func add(
+    _ id: Int, _ view: MasterView, _ replicas: [Node], wasHandedOver: Bool = true
+  ) {
     guard let address = view.address else { return allowsMoves = false }
     let master = Node(address: address, runID: view.runID, isReady: view.isServing)
-    shards.append(Shard(id: id, master: master, replicas: replicas))
+    shards.append(Shard(id: id, master: master, replicas: replicas, wasHandedOver: wasHandedOver))
   }
 }

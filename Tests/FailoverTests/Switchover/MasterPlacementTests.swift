@@ -36,17 +36,18 @@ private struct PlacementSite {
 
   var hosts: [String] { facts.shards.map(\.master.address.host).sorted() }
 
-  mutating func promote(_ node: NodeAddress) {
+  mutating func promote(_ node: NodeAddress, isPlanned: Bool = true) {
     var shard = facts.shards[node.port]
     guard let index = shard.replicas.firstIndex(where: { $0.address == node }) else { return }
     (shard.master, shard.replicas[index]) = (shard.replicas[index], shard.master)
+    shard.wasHandedOver = isPlanned
     facts.shards[node.port] = shard
   }
 
-  /// As an operator or the guards do.
-  mutating func vacate(_ host: String) {
+  /// As an operator or the guards do, or else as the servers do in a short outage.
+  mutating func vacate(_ host: String, isPlanned: Bool = true) {
     for shard in facts.shards where shard.master.address.host == host {
-      promote(shard.replicas[random.number(in: 0..<2)].address)
+      promote(shard.replicas[random.number(in: 0..<2)].address, isPlanned: isPlanned)
     }
   }
 
@@ -122,13 +123,43 @@ private struct PlacementSite {
   }
 
   @Test(arguments: [false, true], TestRun.seeds(1...2))
-  func aSlowMasterIsReplacedOnceAndDoesNotReturnSoon(isCluster: Bool, seed: UInt64) {
+  func aSlowMasterIsReplacedOnceAndReturnsAfterItsRecovery(isCluster: Bool, seed: UInt64) {
     var site = PlacementSite(seed: seed, isCluster: isCluster)
     site.facts.speeds.slow = [site.facts.shards[0].master.address]
     site.run(seconds: 40)
-    site.facts.speeds.slow = []
-    site.run(seconds: 40)
     #expect(site.attempts.map(\.cause) == [.slowMaster] && !site.hosts.contains("0"))
+    site.facts.speeds.slow = []
+    site.run(seconds: 20)
+    #expect(site.attempts.map(\.cause) == [.slowMaster] + (isCluster ? [.unevenSpread] : []))
+    #expect(site.hosts.contains("0") == isCluster)
+  }
+
+  /// The rule: a fault that is no repeat leaves no host crowded, whatever happened before it.
+  @Test(arguments: TestRun.seeds(1...4, exploring: 200))
+  func mastersAreSpreadSoonAfterEachHostsFirstTwoFaults(seed: UInt64) {
+    var random = SeededGenerator(seed: seed)
+    var site = PlacementSite(seed: seed)
+    for host in ["0", "1", "2", "0", "1", "2"].shuffled(using: &random) {
+      site.vacate(host, isPlanned: false)
+      site.run(seconds: 50)
+      #expect(site.hosts == ["0", "1", "2"])
+    }
+    #expect(site.attempts.count == 6)
+  }
+
+  @Test(arguments: [false, true]) func aHostThatKeepsFailingGetsFewMasters(isSlow: Bool) {
+    var site = PlacementSite()
+    for _ in 0..<40 {
+      let masters = site.facts.shards.map(\.master.address).filter { $0.host == "0" }
+      if isSlow {
+        site.facts.speeds.slow = Set(masters)
+      } else {
+        site.vacate("0", isPlanned: false)
+      }
+      site.run(seconds: 15)
+    }
+    #expect((2...3).contains(site.attempts.count { $0.cause == .unevenSpread }))
+    #expect(!site.hosts.contains("0"))
   }
 
   @Test(arguments: [false, true], 0..<6)
