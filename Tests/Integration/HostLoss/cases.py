@@ -7,7 +7,9 @@ from functools import partial
 import cut_off_logout
 import event_check
 import exactly_once
+import fault_pairs
 import guarded_starts
+import host_faults
 import slow_replicas
 import switchovers
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
@@ -20,6 +22,7 @@ import topology
 
 # Longer than any case, so that only Holdfast can cause a failover.
 SERVER_TIMEOUT_MILLISECONDS = 600_000
+PAIR_COUNT = 60
 NO_DURABILITY = ("--no-durability",)
 
 
@@ -81,6 +84,24 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
         yield f"killed {name}", Case(partial(switchovers.interrupted, kills_master=kills_master), setup)
 
 
+def _consecutive_faults(plain: Setup) -> Iterator[tuple[str, Case]]:
+    setup = replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS, uses_acls=True)
+    plans = {}
+    if plain.is_cluster:
+        yield "crowded host, restart without a majority", Case(fault_pairs.restart_without_a_majority, setup)
+        plans["crowded host, outage"] = fault_pairs.Plan(
+            fault_pairs.CROWDED, (fault_pairs.Step(host_faults.outage, 0, 8),), spreads_masters=False)
+        for fault in host_faults.brief_outage, host_faults.slowness:
+            step = fault_pairs.Step(fault, 0, seconds=8, delay=12)
+            plans[f"spread after {step}"] = fault_pairs.Plan((0, 1, 2), (step,))
+    for name, plan in plans.items():
+        yield name, Case(partial(fault_pairs.check, plan), setup)
+    for seed in range(PAIR_COUNT):
+        plan = fault_pairs.Plan.draw(seed)
+        yield f"pair {seed:02}, {plan.steps[0]} and {plan.steps[1]}", Case(
+            partial(fault_pairs.check, plan), replace(setup, seed=seed, has_lowest_sentinel_on_master=seed % 3 == 2))
+
+
 def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     plain = Setup(mode == "cluster", SERVER_TIMEOUT_MILLISECONDS)
     secured = replace(plain, uses_tls=True, uses_acls=True)
@@ -100,6 +121,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
         partial(event_check.check, GUARDED_EVENTS["clean restart"]), secured)
     yield from ((f"guarded start, {name}", case) for name, case in _starts(plain))
     yield from ((f"handover, {name}", case) for name, case in _switchovers(plain))
+    yield from _consecutive_faults(plain)
     if plain.is_cluster:
         yield "guarded crash of two masters", Case(partial(event_check.check, LOST_MAJORITY), plain)
     yield "false alarms", Case(false_alarms, plain)
@@ -155,6 +177,7 @@ CASES = {f"{mode}: {name}": case for mode in ("sentinel", "cluster") for name, c
 QUICK = (
     "sentinel: lossy voter",
     "sentinel: rolling reboot",
+    "cluster: crowded host, outage",
     "sentinel: guarded clean restart, TLS and ACLs",
     "cluster: guarded crash and restart, busy disk",
     "sentinel: guarded start, late replica after a shutdown",
