@@ -96,7 +96,7 @@ package struct NodeGuard: Sendable {
         file: node, masterName: sentinel.master, seeds: sentinel.addresses,
         usesTLS: redis.tls.enabled, nodes: nodes,
         sentinels: Servers(try ServerAccess.probe(login, sentinel.tls, redis.addressMap)),
-        mayOmitReplica: settings.avoidsSlowNodes && settings.durability.isInSync)
+        avoidsSlowNodes: settings.avoidsSlowNodes, areWritesInSync: settings.durability.isInSync)
     }
   }
 

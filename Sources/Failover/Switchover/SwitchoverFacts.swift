@@ -51,7 +51,11 @@ package struct SwitchoverFacts: Sendable {
   package var mayPause = true
   /// Whether the master allows both `REPLICAOF` and `CLIENT UNPAUSE`.
   package var mayDemote = true
+  /// These two come from the caller's own settings.
   package var areWritesReplicated = true
+  package var avoidsSlowNodes = false
+  /// Whether daemons have recently sent exactly-once writes to database 0.
+  package var hasStamps = false
   /// The nodes that writes may not wait for, because they are slow.
   package var exemptNodes: Set<NodeAddress> = []
 
@@ -91,6 +95,27 @@ package struct SwitchoverFacts: Sendable {
     return mayDemote ? .held : purpose == .nodeStop ? .renewed : .unavailable
   }
 
+  /// Whether the failover starts only once every candidate has the paused master's offset. That is
+  /// required if writes may be confirmed without a slow replica. But a write that the pause catches
+  /// gets no reply before the cut-over, and is `UNCERTAIN` unless it has a stamp. So the pause
+  /// otherwise follows the daemons' fences.
+  package func pausesFirst(for purpose: SwitchoverPurpose) -> Bool {
+    switch purpose {
+    case .automatic: true
+    // The daemons' settings may be newer than the guard's.
+    case .nodeStop: mayOmitReplica || hasStamps
+    case .requested, .forced: mayOmitReplica && (hasStamps || !exemptNodes.isEmpty)
+    }
+  }
+
+  /// Whether daemons may confirm writes without a slow replica.
+  private var mayOmitReplica: Bool { avoidsSlowNodes && areWritesReplicated }
+
+  /// A guard cannot tell which replica the daemons avoid.
+  private func isExempt(_ replica: NodeAddress, _ purpose: SwitchoverPurpose) -> Bool {
+    exemptNodes.contains(replica) || purpose == .nodeStop && mayOmitReplica
+  }
+
   package func verdict(for purpose: SwitchoverPurpose) -> SwitchoverVerdict {
     if let problem = roleProblem ?? freezeProblem(purpose) { return .refuse(problem) }
     for replica in candidates {
@@ -99,7 +124,7 @@ package struct SwitchoverFacts: Sendable {
     let lagging: [String] = candidates.compactMap { replica in
       guard let node = replicas[replica.address]?.identity else {
         // Sentinel skips a disconnected replica, but a slow one may reconnect at any moment.
-        let isDead = replica.flags.contains(.disconnected) && !exemptNodes.contains(replica.address)
+        let isDead = replica.flags.contains(.disconnected) && !isExempt(replica.address, purpose)
         let isIgnored = isDead && (purpose == .requested || purpose == .forced)
         return isIgnored ? nil : "replica \(replica.address) does not answer"
       }
@@ -144,7 +169,7 @@ package struct SwitchoverFacts: Sendable {
     case .nodeStop where isHidden: return cause
     case .requested, .nodeStop:
       // It could fall behind again between the check and the daemons' fences.
-      let slow = candidates.first { exemptNodes.contains($0.address) }
+      let slow = candidates.first { isExempt($0.address, purpose) }
       return slow.map { "replica \($0.address) may be slow, and \(cause)" }
     }
   }
@@ -156,7 +181,8 @@ package struct SwitchoverFacts: Sendable {
     {
       return problem
     }
-    guard areWritesReplicated, !node.identity.isMaster else { return nil }
+    // A guard does not rely on its settings to skip a check.
+    guard areWritesReplicated || purpose == .nodeStop, !node.identity.isMaster else { return nil }
     return SwitchoverChecks.linkProblem(
       of: replica, linkStatus: node.identity.isLinkedToMaster ? "up" : "down")
       ?? SwitchoverChecks.chainProblem(

@@ -49,18 +49,12 @@ package struct SentinelHandover: Sendable {
   private let otherSentinels: [NodeAddress: ServerLink]
   let replicas: [NodeAddress: ServerLink]
   package var facts: SwitchoverFacts
-  /// Whether the failover starts only once every candidate has the paused master's offset. That is
-  /// required if writes may be confirmed without a slow replica. But a write that the pause catches
-  /// gets no reply before the cut-over, and is `UNCERTAIN` unless it has a stamp. So the pause
-  /// otherwise follows the daemons' fences.
-  package var pausesFirst = true
-  /// Whether daemons have recently sent exactly-once writes to database 0.
-  package let hasStamps: Bool
   private(set) var writePause: WritePause?
   /// How long reading the sentinels and the replicas took before the pause.
   private var roundMilliseconds: Int64 = 0
 
   var freeze: WriteFreeze { facts.freeze(for: purpose) }
+  var pausesFirst: Bool { facts.pausesFirst(for: purpose) }
   var now: Int64 { TopologyMonitor.nowMilliseconds }
   private var pauseMilliseconds: Int64 {
     guard freeze == .renewed else { return Self.heldPauseMilliseconds }
@@ -74,7 +68,6 @@ package struct SentinelHandover: Sendable {
     (self.site, self.purpose) = (site, purpose)
     let own = try await site.nodeLinks.reach(
       site.master, after: Self.trials + [["EXISTS", StampKey.name]])
-    hasStamps = own.replies.last == .integer(1)
     let sentinels = await answers(of: site.sentinels) { try await Sentinel($0, site) }
     let polls: [SentinelPoll] = site.sentinels.compactMap { sentinels[$0]?.poll }
     let able: [Sentinel] = SwitchoverFacts.leaders(among: polls, mastersHost: site.mastersHost)
@@ -85,6 +78,7 @@ package struct SentinelHandover: Sendable {
     }
     var facts = SwitchoverFacts(address: site.master, master: own.node, leader: chosen.poll)
     facts.otherSentinels = polls.filter { $0.id != chosen.poll.id }
+    facts.hasStamps = own.replies.last == .integer(1)
     facts.mayPause = Self.denial(own.replies[0]) == nil
     facts.mayDemote = own.replies.dropFirst().dropLast().allSatisfy { Self.denial($0) == nil }
     otherSentinels = sentinels.filter { $0.value.poll.id != chosen.poll.id }.mapValues(\.link)

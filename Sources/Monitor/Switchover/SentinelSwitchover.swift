@@ -51,13 +51,10 @@ extension TopologyMonitor {
       nodeLinks: nodeLinks, sentinelLinks: sentinelLinks)
     var handover = try await SentinelHandover(site, purpose: purpose)
     handover.facts.areWritesReplicated = configuration.areWritesReplicated()
+    handover.facts.avoidsSlowNodes = configuration.avoidsSlowNodes
     if configuration.avoidsSlowNodes {
       handover.facts.exemptNodes = status.avoidedByAnyDaemon(given: nodeSpeeds)
     }
-    let mayOmitReplica = configuration.avoidsSlowNodes && configuration.areWritesReplicated()
-    handover.pausesFirst =
-      purpose == .automatic
-      || mayOmitReplica && (handover.hasStamps || !handover.facts.exemptNodes.isEmpty)
     return handover
   }
 

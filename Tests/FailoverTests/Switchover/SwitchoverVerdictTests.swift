@@ -96,6 +96,33 @@ import Testing
     row("no unavailable no no") { ($0.exemptNodes, $0.mayPause) = ([replica], false) }
   }
 
+  @Test func aGuardAssumesThatAnyReplicaMayBeAvoided() {
+    row("unavailable unavailable no no") { ($0.avoidsSlowNodes, $0.mayPause) = (true, false) }
+    row("unavailable unavailable unavailable no") {
+      ($0.avoidsSlowNodes, $0.areWritesReplicated, $0.mayPause) = (true, false, false)
+    }
+    row("lag lag no lag") {
+      $0.areWritesReplicated = false
+      $0.replicas[replica]?.identity.isLinkedToMaster = false
+    }
+  }
+
+  @Test func thePauseComesFirstIfAReplicaMayBeLeftOut() {
+    func purposes(_ change: (inout SwitchoverFacts) -> Void) -> [SwitchoverPurpose] {
+      var facts = healthy
+      change(&facts)
+      return SwitchoverPurpose.allCases.filter(facts.pausesFirst)
+    }
+    let all = SwitchoverPurpose.allCases
+    #expect(purposes { _ in } == [.automatic])
+    #expect(purposes { $0.hasStamps = true } == [.nodeStop, .automatic])
+    #expect(purposes { $0.avoidsSlowNodes = true } == [.nodeStop, .automatic])
+    #expect(purposes { ($0.avoidsSlowNodes, $0.hasStamps) = (true, true) } == all)
+    #expect(purposes { ($0.avoidsSlowNodes, $0.exemptNodes) = (true, [replica]) } == all)
+    #expect(
+      purposes { ($0.avoidsSlowNodes, $0.areWritesReplicated) = (true, false) } == [.automatic])
+  }
+
   @Test(arguments: [Int64(500), 1000, 3000, 5000, 30_000], [Int64(300), 3000])
   func noPauseOutlastsTheSentinelsTimeout(downAfter: Int64, wanted: Int64) {
     var pause = WritePause(wanted: wanted, downAfter: downAfter, now: 0)
