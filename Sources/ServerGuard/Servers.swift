@@ -63,8 +63,6 @@ struct Servers: Sendable {
 }
 
 extension ServerLink {
-  private static let catchUpTime = Duration.milliseconds(100)
-
   func report() async throws -> NodeReport {
     let replies = try await ask([["INFO", "server"], ["INFO", "replication"]])
     let identity = try ServerProbe.identity(in: replies)
@@ -81,18 +79,5 @@ extension ServerLink {
       linkDownTime: wasNeverLinked ? .milliseconds(identity.uptimeMilliseconds) : .seconds(down),
       timeSinceContact: hasBeenLinked
         ? .seconds(max(down, number("master_last_io_seconds_ago") ?? 0)) : nil)
-  }
-
-  /// Whether this replica promptly has all that its master had in `master`'s report.
-  func catchesUp(with master: NodeIdentity) async -> Bool {
-    let deadline = ContinuousClock.now + Self.catchUpTime
-    while let replica = try? await report().identity, replica.isLinkedToMaster,
-      replica.replicationID == master.replicationID
-    {
-      if replica.offset >= master.offset { return true }
-      guard .now < deadline else { break }
-      try? await Task.sleep(for: Servers.pollInterval)
-    }
-    return false
   }
 }

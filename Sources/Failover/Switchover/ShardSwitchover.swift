@@ -2,6 +2,26 @@
 
 /// Decides whether a shard can switch over, and to which replica. Pure.
 package struct ShardSwitchover: Sendable {
+  /// What a cluster's handover accepts.
+  package struct Tolerance: Sendable, Equatable {
+    /// A replica that has not caught up in time. The master's pause then covers the rest.
+    package let allowsLag: Bool
+    package let allowsClockSkew: Bool
+    package let allowsOpenSlots: Bool
+    /// How long one group of replicas may take to catch up.
+    package let catchUpMilliseconds: Int64
+
+    package init(_ purpose: SwitchoverPurpose) {
+      // After a refusal, the servers would promote the same replica without the master's last
+      // writes. A guard repeats its attempts, so it waits only briefly in each.
+      let isStopping = purpose == .nodeStop
+      allowsLag = purpose == .forced
+      allowsClockSkew = isStopping
+      allowsOpenSlots = isStopping
+      catchUpMilliseconds = isStopping ? 100 : 2000
+    }
+  }
+
   /// The replicas that may be promoted.
   package let candidates: [NodeAddress]
   /// Why the switchover cannot start; nil if it can.

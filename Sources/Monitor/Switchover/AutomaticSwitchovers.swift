@@ -44,7 +44,7 @@ extension TopologyMonitor {
       return try await inTurn(move, keptBy: handover.master) { try await start(&handover, by: $0) }
     }
     let handover = try await prepareHandover(
-      from: move.master, toOneOf: move.successors, allowsLag: false)
+      .automatic, from: move.master, toOneOf: move.successors)
     let slot = HashSlot(key: SwitchoverTurn.key.utf8).index
     let owner = cluster.owners.first { $0.slots.ranges.contains { $0.contains(slot) } }
     var keeper = handover.master

@@ -6,9 +6,7 @@ import RESP
 /// Guards a node of a cluster.
 struct ClusterGuard: GuardedTopology {
   /// Redis abandons a manual failover after five seconds.
-  private static let failoverTime = Duration.milliseconds(5500)
-  /// Lets daemons finish with the old master, which redirects the writes that it had paused.
-  private static let drainTime = Duration.milliseconds(600)
+  static let failoverTime = Duration.milliseconds(5500)
   private static let electionStartTime = Duration.milliseconds(300)
 
   let file: NodeFile
@@ -72,52 +70,8 @@ struct ClusterGuard: GuardedTopology {
     _ = try await waitForReplacement(survey, until: .now + Self.failoverTime)
   }
 
-  func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt {
-    // Simultaneous elections can split the votes, and would choose the same host.
-    let lock = try await HostLock(timeout: ContinuousClock.now.duration(to: deadline) / 2)
-    defer { lock?.release() }
-    guard let saved = try file.savedTable(usesTLS: usesTLS), let own = saved.myself,
-      !own.slots.isEmpty
-    else { return .done("The node is not a master with slots.") }
-    var local = self
-    if let address = own.address {
-      let endpoints = file.localEndpoints(usesTLS: usesTLS)
-      let direct = await nodes.bypassingDNS(for: address, through: endpoints) {
-        local.nodes = $0
-        return try await local.table(at: address).myself?.id == own.id
-      }
-      local.nodes = direct ?? nodes
-    }
-    let survey = ClusterSurvey(own: own, saved: saved, tables: await local.tables(knownTo: saved))
-    return try await local.handOver(survey, until: deadline)
-  }
-
-  private func handOver(_ survey: ClusterSurvey, until deadline: ContinuousClock.Instant)
-    async throws -> Attempt
-  {
-    guard let address = survey.ownAddress else { throw GuardError("the node's address is unknown") }
-    let own = await nodes.reports(of: [address])
-    if await nodes.isStopped(address, after: own.failures[address]) {
-      return .done("The node is not running.")
-    }
-    guard let master = own[address]?.identity else { return own.attempt(without: address) }
-    guard survey.hasMajority else { throw GuardError("no majority of the masters answers") }
-    guard !survey.successors.isEmpty else { throw GuardError("no replica can be promoted") }
-    for successor in survey.successors {
-      guard let replica = try? await nodes.connect(to: successor),
-        await replica.catchesUp(with: master)
-      else { continue }
-      try await replica.require(["CLUSTER", "FAILOVER"])
-      guard try await waitForReplacement(survey, until: min(deadline, .now + Self.failoverTime))
-      else { return .waiting("not all nodes report replica \(successor) as the new master") }
-      try await Task.sleep(for: Self.drainTime)
-      return .done("Handed over the master role to \(successor).")
-    }
-    return .waiting("no replica is in sync")
-  }
-
   /// Returns whether all nodes that answer have seen the failover by the deadline.
-  private func waitForReplacement(_ survey: ClusterSurvey, until deadline: ContinuousClock.Instant)
+  func waitForReplacement(_ survey: ClusterSurvey, until deadline: ContinuousClock.Instant)
     async throws -> Bool
   {
     repeat {
@@ -136,7 +90,7 @@ struct ClusterGuard: GuardedTopology {
     return ["No node answers CLUSTER NODES. Grant +cluster|nodes to the guard's user."]
   }
 
-  private func tables(knownTo saved: ClusterNodeTable) async -> [NodeAddress: ClusterNodeTable] {
+  func tables(knownTo saved: ClusterNodeTable) async -> [NodeAddress: ClusterNodeTable] {
     await answers(knownTo: saved).values
   }
 
@@ -146,7 +100,7 @@ struct ClusterGuard: GuardedTopology {
       table)
   }
 
-  @Sendable private func table(at address: NodeAddress) async throws -> ClusterNodeTable {
+  @Sendable func table(at address: NodeAddress) async throws -> ClusterNodeTable {
     let reply = try await nodes.probe.ask([["CLUSTER", "NODES"]], at: address).first
     guard let table = file.table(reply?.text ?? "", from: address, usesTLS: usesTLS) else {
       throw GuardError("CLUSTER NODES failed")

@@ -123,6 +123,15 @@ import Testing
       purposes { ($0.avoidsSlowNodes, $0.areWritesReplicated) = (true, false) } == [.automatic])
   }
 
+  @Test func onAClusterThePurposesDifferInWhatTheyTolerate() {
+    func purposes(_ isAllowed: (ShardSwitchover.Tolerance) -> Bool) -> [SwitchoverPurpose] {
+      SwitchoverPurpose.allCases.filter { isAllowed(ShardSwitchover.Tolerance($0)) }
+    }
+    #expect(purposes(\.allowsLag) == [.forced])
+    #expect(purposes(\.allowsClockSkew) == [.nodeStop])
+    #expect(purposes(\.allowsOpenSlots) == [.nodeStop])
+  }
+
   @Test(arguments: [Int64(500), 1000, 3000, 5000, 30_000], [Int64(300), 3000])
   func noPauseOutlastsTheSentinelsTimeout(downAfter: Int64, wanted: Int64) {
     var pause = WritePause(wanted: wanted, downAfter: downAfter, now: 0)
