@@ -55,12 +55,15 @@ struct PlannedFailover {
     return answer.integerValue == 1
   }
 
-  /// Waits out a master's brief silence, because a switchover is the remedy for it.
+  /// Waits out a master's brief silence, because a switchover is the remedy for it, and the fence
+  /// that a refused handover leaves behind.
   func statusAfterSilence() throws -> Fields {
     let end = HostClock.uptimeMilliseconds + Self.silenceMillisecondsMax
     let first = Fields(try connection.ask(["HOLDFAST.STATUS"]))
     var status = first
-    while status.text("state") == "waiting", HostClock.uptimeMilliseconds < end {
+    while status.text("state") == "waiting" || status.text("fence") == HandoverNotice.reason,
+      HostClock.uptimeMilliseconds < end
+    {
       usleep(50_000)
       status = Fields(try connection.ask(["HOLDFAST.STATUS"]))
     }

@@ -108,7 +108,8 @@ public struct MasterTracker: Tracker, MonitorTracker {
       configuration: configuration, now: now, sentinels: sentinels, nodes: nodes,
       generation: election.generation, candidate: election.candidate, reset: election.reset,
       formerMaster: formerMaster, promotion: earlyCutOver.promotion, failover: fence.failover,
-      promotionFence: fence.promotionFence, view: publisher.view, silentHosts: silentHosts,
+      promotionFence: fence.promotionFence, noticeFence: fence.notice?.fence, view: publisher.view,
+      silentHosts: silentHosts,
       speeds: speeds, restart: restartWatch.restart(of: election.generation), cachedVotes: votes)
   }
 
@@ -126,6 +127,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
       votes = input().votes
     }
     reviewPromotion(input(votes))
+    fence.expireNotice(at: now)
     if let aborted = fence.liftIfAborted(input(votes)) { earlyCutOver.aborted(aborted, input()) }
     for repointing in repointer.update(input(votes)) { effects.append(.repoint(repointing)) }
     formerMaster.update(input(votes), &effects)
@@ -261,6 +263,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
       if node == master, fence.failover == nil, sentinel.report?.isMasterDown != true {
         effects.log(.masterUp(node, sentinel: sentinel.address))
       }
+    case .handover(let node): fence.handoverAnnounced(of: node, input())
     case .failover(let step): announced(step, by: sentinel)
     case .failoverAborted(let reason):
       publisher.failoverAborted(reason, by: sentinel, now)

@@ -14,6 +14,7 @@ struct TrackerInput {
   var promotion: UnconfirmedPromotion?
   var failover: PendingFailover?
   var promotionFence: Fence?
+  var noticeFence: Fence?
   var view = MasterView.initial
   var silentHosts = SilentHosts()
   var speeds = NodeSpeeds()

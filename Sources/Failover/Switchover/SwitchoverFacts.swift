@@ -96,9 +96,8 @@ package struct SwitchoverFacts: Sendable {
   }
 
   /// Whether the failover starts only once every candidate has the paused master's offset. That is
-  /// required if writes may be confirmed without a slow replica. But a write that the pause catches
-  /// gets no reply before the cut-over, and is `UNCERTAIN` unless it has a stamp. So the pause
-  /// otherwise follows the daemons' fences.
+  /// required if writes may be confirmed without a slow replica. But the pause can catch a write of a
+  /// daemon that misses the ``HandoverNotice``, so it otherwise follows the failover's fences.
   package func pausesFirst(for purpose: SwitchoverPurpose) -> Bool {
     switch purpose {
     case .automatic: true

@@ -33,6 +33,8 @@ package struct SentinelHandover: Sendable {
   package static let renewedPauseMilliseconds: Int64 = 300
   static let heldPauseMilliseconds: Int64 = 3000
   private static let catchUpMilliseconds: Int64 = 2000
+  private static let drainRounds: Int64 = 5
+  private static let drainMillisecondsMax: Int64 = 800
   /// The timeout of the optional queries, which must not prolong the pause.
   static let recheckMilliseconds: Int64 = 200
   static let pollInterval = Duration.milliseconds(10)
@@ -98,7 +100,10 @@ package struct SentinelHandover: Sendable {
   /// - Parameter deadline: No failover is requested after this time.
   @discardableResult
   package mutating func start(by deadline: Int64 = .max) async throws(FailoverRefusal) -> Int64 {
-    if pausesFirst, freeze != .unavailable { try await waitForReplicas(pausing: true) }
+    if pausesFirst, freeze != .unavailable {
+      await drainWrites()
+      try await waitForReplicas(pausing: true)
+    }
     var request = FailoverRequest(
       masterName: site.masterName, sentinelID: facts.leader.id,
       master: facts.leader.master ?? site.master)
@@ -115,6 +120,20 @@ package struct SentinelHandover: Sendable {
       throw FailoverRefusal(
         "\(leader.address) did not reply to SENTINEL FAILOVER: \(reason)", isFinal: true)
     }
+  }
+
+  /// Sends the ``HandoverNotice``, and lets writes in flight finish. A slow master needs more time
+  /// for them, so this counts its round trips. Safety does not depend on this step.
+  private func drainWrites() async {
+    let notice = HandoverNotice.command(masterName: site.masterName)
+    guard (try? await leader.require(notice)) != nil else { return }
+    let end = now + Self.drainMillisecondsMax
+    for _ in 0..<Self.drainRounds where now < end {
+      try? await Task.sleep(for: .milliseconds(HandoverNotice.drainMilliseconds / Self.drainRounds))
+      _ = try? await master.ask([["PING"]])
+    }
+    // The daemons' fences must also outlast the wait for the replicas.
+    if now >= end { _ = try? await leader.ask([notice]) }
   }
 
   private mutating func waitForReplicas(pausing: Bool) async throws(FailoverRefusal) {

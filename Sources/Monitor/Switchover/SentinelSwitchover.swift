@@ -29,9 +29,10 @@ extension TopologyMonitor {
     guard configuration.areWritesReplicated(), var handover = try? await prepareHandover(.forced),
       (try? await handover.check()) != nil
     else { return 0 }
+    let drain = handover.pausesFirst ? HandoverNotice.drainMilliseconds : 0
     return SwitchoverTiming.delayMilliseconds(
       replicas: handover.facts.leader.replicas ?? [],
-      checkMilliseconds: Self.nowMilliseconds - start)
+      checkMilliseconds: Self.nowMilliseconds - start + drain)
   }
 
   func prepareHandover(_ purpose: SwitchoverPurpose) async throws(FailoverRefusal)

@@ -8,7 +8,7 @@ extension SentinelGuard {
   private static let correction = Duration.milliseconds(400)
   /// The part of the timeout that is never spent waiting for the best moment.
   private static let reserve = Duration.seconds(5)
-  private static let checkMilliseconds: Int64 = 5
+  private static let checkMilliseconds = 5 + HandoverNotice.drainMilliseconds
 
   func handOver(until deadline: ContinuousClock.Instant) async throws -> Attempt {
     let survey = await survey()

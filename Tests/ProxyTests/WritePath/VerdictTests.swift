@@ -48,6 +48,18 @@ import Testing
     }
   }
 
+  @Test func aHandoversNoticeStopsWritesButChangesNoRelease() {
+    let reply = ReplyFacts(generation: 0, arrived: Instant(0), timeout: 100, needsWriteLease: true)
+    for conditions in Self.all where !conditions.isFenced {
+      var draining = conditions
+      draining.fence = .draining
+      #expect(draining.sendVerdict(.write, .async) == .wait(.fence))
+      #expect(
+        draining.replyVerdict(reply, at: Instant(1))
+          == conditions.replyVerdict(reply, at: Instant(1)))
+    }
+  }
+
   /// The replicas may only be slow, and an error would then lose a renamed or imported session.
   @Test(arguments: [SessionCommand.Kind.create, .regenerate, .import], [-1, 0])
   func onlyANewSessionFailsForSilentReplicas(_ kind: SessionCommand.Kind, reachedCount: Int) {

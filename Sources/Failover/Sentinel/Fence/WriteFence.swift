@@ -2,6 +2,7 @@
 
 /// Pauses writes while they could be lost: while a failover is about to replace the master, and
 /// while the promotion of the master in use is stuck. A failover's fence takes precedence.
+/// A ``HandoverNotice`` raises a fence too, which ends when any other one is raised.
 struct WriteFence {
   /// The steps that an event caused, for the timeline.
   struct Progress: Equatable {
@@ -11,6 +12,7 @@ struct WriteFence {
 
   private(set) var failover: PendingFailover?
   private(set) var promotionFence: Fence?
+  private(set) var notice: (fence: Fence, expiresAt: Int64)?
   /// Why the last fence was lifted.
   private(set) var liftReason = ""
   private var raisedCount: UInt64 = 0
@@ -37,6 +39,26 @@ struct WriteFence {
       step.isAboutReplica && failover?.master == master
       && select(step.node, by: leader, input, &effects)
     return Progress(didRaise: didRaise, didSelect: didSelect)
+  }
+
+  mutating func handoverAnnounced(of master: NodeAddress, _ input: TrackerInput) {
+    guard master == input.generation?.address, failover == nil, promotionFence == nil else {
+      return
+    }
+    var fence =
+      notice?.fence
+      ?? Fence(number: nextNumber(), reason: HandoverNotice.reason, sinceMilliseconds: input.now)
+    fence.holdsReplies = false
+    notice = (fence, input.now + HandoverNotice.milliseconds)
+  }
+
+  mutating func expireNotice(at now: Int64) {
+    guard let expiresAt = notice?.expiresAt else { return }
+    if failover != nil || promotionFence != nil {
+      notice = nil
+    } else if now >= expiresAt {
+      (notice, liftReason) = (nil, "the announced handover did not start")
+    }
   }
 
   /// A poll may be the first news of a failover, or of its end.
@@ -185,6 +207,7 @@ struct WriteFence {
 
   mutating func masterChanged(to generation: Generation) {
     failover?.coverage = ReplicationCoverage()
+    notice = nil
     lift(except: generation.address, "the new master took over (generation \(generation.number))")
   }
 

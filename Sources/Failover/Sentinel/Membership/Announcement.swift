@@ -10,6 +10,8 @@ enum Announcement: Equatable {
   case objectivelyDown(NodeAddress, isOn: Bool)
   case replicaHealthChanged
   case replicaAdded
+  /// See ``HandoverNotice``.
+  case handover(master: NodeAddress)
   case failover(FailoverStep)
   case failoverAborted(reason: String)
   /// Needs no extra poll. `+switch-master` follows `+failover-end`, and a replica's role
@@ -53,6 +55,11 @@ enum Announcement: Equatable {
       // `master name ip port ip NEW-IP port NEW-PORT for ID`
       guard fields.count == 10, fields[1] == masterName else { return nil }
       self = .sentinelMoved(id: fields[9])
+    case "+set" where fields.dropFirst(4).elementsEqual(HandoverNotice.arguments):
+      // `master name ip port option ...`
+      guard fields[1] == masterName, let node = NodeAddress(host: fields[2], portText: fields[3])
+      else { return nil }
+      self = .handover(master: resolve(node))
     default:
       // `type name ip port [@ master ip port] ...`
       guard fields.count >= 4, let node = NodeAddress(host: fields[2], portText: fields[3]) else {

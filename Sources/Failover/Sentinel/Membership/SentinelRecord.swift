@@ -251,7 +251,7 @@ struct SentinelRecord {
       effects.log(.failoverAborted(sentinel: address, reason: reason))
       effects.poll(address)
     case .switchedMaster, .other: effects.poll(address)
-    case .progress: break
+    case .handover, .progress: break
     }
   }
 

@@ -58,7 +58,8 @@ struct ViewPublisher {
     var next = MasterView(
       generation: input.generation?.number ?? 0, address: input.generation?.address,
       runID: input.generation?.runID, state: state,
-      fence: input.failover?.fence ?? input.promotionFence, replicaCount: replicas.promotableCount,
+      fence: input.failover?.fence ?? input.promotionFence ?? input.noticeFence,
+      replicaCount: replicas.promotableCount,
       areReplicasAwaited: input.formerMaster == .awaited, failoverNumber: failoverNumber,
       heardMilliseconds: acknowledgedAt)
     if next.generation != view.generation { settledOffset = SettledOffset() }

@@ -17,6 +17,8 @@ struct WriteConditions {
 
   enum Fence: Equatable {
     case none
+    /// A handover is about to pause the master. New writes wait, and replies are not affected.
+    case draining
     /// The replica to be promoted has the writes that were answered before `covered`.
     case raised(covered: Instant)
   }
@@ -57,7 +59,10 @@ struct WriteConditions {
       case .waiting: .unverified
       case .hopeless: .irreplaceable
       }
-    fence = view.fence.map { .raised(covered: Instant($0.coveredMilliseconds)) } ?? .none
+    fence =
+      view.fence.map {
+        $0.holdsReplies ? .raised(covered: Instant($0.coveredMilliseconds)) : .draining
+      } ?? .none
     mayBeCutOff = view.mayBeCutOff
     replication.follow(view)
   }
