@@ -3,14 +3,27 @@ import Failover
 import RESP
 
 // The steps after the request. If any of them fails, Sentinel performs it later.
+//
+// The old master keeps its role until a second sentinel reports the new one. Before that, a failure
+// of the leader or of the selected replica leaves the sentinels with the old master. If it were a
+// replica by then, they would need half a minute to notice.
 extension SentinelHandover {
-  private enum Progress {
-    case requested
-    /// These replicas follow the selected one, which is not a master yet.
+  /// What the handover has done to the other replicas.
+  private enum Replicas {
+    case untouched
+    /// They follow the selected replica, which is not a master yet.
     case chained([ServerLink])
-    case demoted
+    case repointed([ServerLink])
+    case givenBack
 
-    var isDemoted: Bool { if case .demoted = self { true } else { false } }
+    var areRepointed: Bool { if case .repointed = self { true } else { false } }
+
+    var moved: [ServerLink] {
+      switch self {
+      case .chained(let links), .repointed(let links): links
+      case .untouched, .givenBack: []
+      }
+    }
   }
 
   /// Daemons stop sending writes when the leader announces its failover. This lets their last
@@ -18,67 +31,68 @@ extension SentinelHandover {
   private static let fenceTime = Duration.milliseconds(50)
   /// Lets daemons read the old master's last replies, and the other sentinels see the new master.
   private static let drainTime = Duration.seconds(1)
+  /// A leader sees its promotion within about 1.3 s. After this time it counts as stuck.
+  private static let stuckTime = Duration.seconds(4)
 
-  /// Points the other nodes at the promoted one, and returns it once the leader has seen it.
+  /// Points the other nodes at the promoted one, and returns it once the sentinels report it.
   @discardableResult
   package mutating func finish(until deadline: ContinuousClock.Instant) async throws -> NodeAddress
   {
-    var progress = Progress.requested
-    let result: Result<NodeAddress, any Error>
-    do {
-      result = .success(try await awaitPromotion(until: deadline, &progress))
-    } catch {
-      result = .failure(error)
-    }
-    switch (progress, result) {
-    case (.chained(let replicas), .failure): await giveBack(replicas)
-    case (.demoted, _) where purpose != .nodeStop: try await completeDemotion()
-    default: break
-    }
-    return try result.get()
-  }
-
-  /// A master that has restarted could erase the replicas. This link ends with its process.
-  private func giveBack(_ replicas: [ServerLink]) async {
-    guard (try? await master.inspect())?.node.identity.isMaster == true else { return }
-    let command: [String] = Self.replicaOf(facts.leader.master ?? site.master)
-    for replica in replicas { _ = try? await replica.ask([command]) }
-  }
-
-  private mutating func awaitPromotion(
-    until deadline: ContinuousClock.Instant, _ progress: inout Progress
-  ) async throws -> NodeAddress {
     if !pausesFirst, freeze != .unavailable {
       try await Task.sleep(for: Self.fenceTime)
       try? await pause()
     }
-    // A failover that takes longer is stuck, and must not keep a healthy master paused.
+    var others = Replicas.untouched
+    let promoted: NodeAddress
+    do {
+      promoted = try await awaitPromotion(until: deadline, &others)
+    } catch {
+      await giveBack(&others)
+      throw error
+    }
+    if let identity = try? await site.nodeLinks.reach(promoted).node.identity, isPromoted(identity)
+    {
+      // Paused writes then get READONLY.
+      _ = try? await master.ask(
+        [Self.replicaOf(promoted)] + (freeze == .held ? [["CLIENT", "UNPAUSE"]] : []))
+      if !others.areRepointed { _ = await repoint(to: promoted, identity) }
+      if purpose != .nodeStop { try await completeDemotion() }
+    }
+    return promoted
+  }
+
+  private mutating func awaitPromotion(
+    until deadline: ContinuousClock.Instant, _ others: inout Replicas
+  ) async throws -> NodeAddress {
+    // A failover that takes longer must not keep a healthy master paused.
     let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
+    var stuckAt: ContinuousClock.Instant? = .now + Self.stuckTime
     var link = leader
     repeat {
-      if !progress.isDemoted, .now < renewalsEnd, let times = writePause, times.isRenewable,
+      if .now < renewalsEnd, let times = writePause, times.isRenewable,
         freeze == .renewed || times.isExpiring(at: now)
       {
         try? await pause()
       }
-      if let poll = try? await link.poll(
-        site.masterName, timeoutMilliseconds: TopologyMonitor.askMilliseconds),
-        let named = poll.master
-      {
-        let isSeen = named != facts.leader.master
-        let selected = poll.replicas?.first { $0.flags.contains(.promoted) }?.address
-        if case .requested = progress, let selected {
-          progress = .chained(await chainReplicas(to: selected))
-        }
-        // This cannot wait for the leader, because the pause may expire first.
-        if !progress.isDemoted, let node = isSeen ? named : selected, await follow(node) {
-          progress = .demoted
-        }
-        if isSeen { return named }
+      let poll = try? await link.poll(
+        site.masterName, timeoutMilliseconds: TopologyMonitor.askMilliseconds)
+      let isStuck = stuckAt.map { .now >= $0 } ?? false
+      if let poll, let named = poll.master, named == facts.leader.master {
         guard poll.record?.flags.contains(.failoverInProgress) == true else {
-          throw FailoverRefusal("sentinel \(link.address) has aborted the failover", isFinal: true)
+          throw FailoverRefusal("sentinel \(link.address) has aborted the failover")
         }
-      } else {
+        if isStuck {
+          stuckAt = nil
+          await FailoverAbort(masterName: site.masterName, links: site.sentinelLinks).send(to: poll)
+        } else if stuckAt == nil {
+          await giveBack(&others)
+        } else if let selected = poll.replicas?.first(where: { $0.flags.contains(.promoted) }) {
+          await move(&others, to: selected.address)
+        }
+      } else if let promoted = await confirmedMaster(leaderNames: poll?.master) {
+        return promoted
+      } else if poll?.master == nil {
+        if isStuck { await giveBack(&others) }
         try await Task.sleep(for: Self.pollInterval * 10)
         link = (try? await site.sentinelLinks.open(link.address)) ?? link
       }
@@ -86,6 +100,35 @@ extension SentinelHandover {
     } while .now < deadline
     throw FailoverRefusal(
       "sentinel \(link.address) has not promoted a replica in time", isFinal: true)
+  }
+
+  /// The new master, once the promotion can no longer die with its leader. The leader's report is
+  /// enough only if no other sentinel answers.
+  private func confirmedMaster(leaderNames named: NodeAddress?) async -> NodeAddress? {
+    let polls = await pollOtherSentinels()
+    guard !polls.isEmpty else { return named }
+    let epoch = facts.leader.record?.configEpoch ?? 0
+    return polls.values.first { $0.record?.configEpoch ?? 0 > epoch }?.master
+  }
+
+  private func move(_ others: inout Replicas, to selected: NodeAddress) async {
+    if case .untouched = others { others = .chained(await chainReplicas(to: selected)) }
+    guard case .chained(let chained) = others,
+      let identity = try? await site.nodeLinks.open(selected)
+        .inspect(timeoutMilliseconds: ServerLinks.replyMilliseconds).node.identity,
+      isPromoted(identity)
+    else { return }
+    others = .repointed(chained + (await repoint(to: selected, identity)))
+  }
+
+  /// A master that has restarted could erase the replicas. This link ends with its process.
+  private func giveBack(_ others: inout Replicas) async {
+    let moved = others.moved
+    others = .givenBack
+    guard !moved.isEmpty, (try? await master.inspect())?.node.identity.isMaster == true
+    else { return }
+    let command: [String] = Self.replicaOf(facts.leader.master ?? site.master)
+    for replica in moved { _ = try? await replica.ask([command]) }
   }
 
   /// A paused master still pings its replicas, which advances their offsets. Behind the selected
@@ -112,26 +155,28 @@ extension SentinelHandover {
     ["REPLICAOF", node.host, "\(node.port)"]
   }
 
-  /// Returns false if the selected replica is not a master yet.
-  private func follow(_ selected: NodeAddress) async -> Bool {
-    guard let promoted = try? await site.nodeLinks.reach(selected).node.identity, promoted.isMaster
-    else { return false }
-    let command: [String] = Self.replicaOf(selected)
+  /// False also for a node that has restarted, and so may have lost data.
+  private func isPromoted(_ node: NodeIdentity) -> Bool {
+    node.isMaster
+      && (facts.candidates.contains { $0.runID == node.runID }
+        || facts.replicas.values.contains { $0.identity.runID == node.runID })
+  }
+
+  /// Returns the replicas that were told to follow the promoted node.
+  private func repoint(to node: NodeAddress, _ promoted: NodeIdentity) async -> [ServerLink] {
     let others: [NodeAddress] = (facts.leader.replicas ?? []).filter {
-      $0.address != selected && !$0.flags.contains(.subjectivelyDown)
+      $0.address != node && !$0.flags.contains(.subjectivelyDown)
     }.map(\.address)
-    // Paused writes then get READONLY.
-    async let demotion = try? master.ask(
-      [command] + (freeze == .held ? [["CLIENT", "UNPAUSE"]] : []))
-    _ = await answers(of: others) { [site] address -> [RESPValue]? in
-      let replica = try await site.nodeLinks.open(address).inspect()
-      let node = replica.node.identity
-      guard !node.isMaster, Repointing.whyFullResync(of: node, from: promoted) == nil
+    let links = await answers(of: others) { [site] address -> ServerLink? in
+      let replica = try await site.nodeLinks.open(address)
+        .inspect(timeoutMilliseconds: ServerLinks.replyMilliseconds)
+      let own = replica.node.identity
+      guard !own.isMaster, Repointing.whyFullResync(of: own, from: promoted) == nil
       else { return nil }
-      return try await replica.link.ask([command])
+      _ = try await replica.link.ask([Self.replicaOf(node)])
+      return replica.link
     }
-    _ = await demotion
-    return true
+    return Array(links.values)
   }
 
   /// Sentinel leaves a node alone that already follows the new master. It would have saved the role

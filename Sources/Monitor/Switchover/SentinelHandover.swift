@@ -183,10 +183,7 @@ package struct SentinelHandover: Sendable {
   /// The replicas come last, because a crash of the master shows in their links.
   private mutating func readServers() async throws(FailoverRefusal) {
     // Only its leader knows about another failover.
-    let polls = await answers(of: Array(otherSentinels.keys)) { [otherSentinels, site] in
-      try await otherSentinels[$0]?.poll(
-        site.masterName, timeoutMilliseconds: Self.recheckMilliseconds)
-    }
+    let polls = await pollOtherSentinels()
     facts.otherSentinels = facts.otherSentinels.map { polls[$0.address] ?? $0 }
     do throws(ConnectionError) {
       facts.leader = try await leader.poll(
@@ -196,6 +193,13 @@ package struct SentinelHandover: Sendable {
     }
     facts.replicas = await answers(of: Array(replicas.keys)) { [replicas] in
       try await replicas[$0]?.inspect().node
+    }
+  }
+
+  func pollOtherSentinels() async -> [NodeAddress: SentinelPoll] {
+    await answers(of: Array(otherSentinels.keys)) { [otherSentinels, site] in
+      try await otherSentinels[$0]?.poll(
+        site.masterName, timeoutMilliseconds: Self.recheckMilliseconds)
     }
   }
 
