@@ -101,8 +101,7 @@ package struct SwitchoverFacts: Sendable {
   package func pausesFirst(for purpose: SwitchoverPurpose) -> Bool {
     switch purpose {
     case .automatic: true
-    // The daemons' settings may be newer than the guard's.
-    case .nodeStop: mayOmitReplica || hasStamps
+    case .nodeStop: mayAnyDaemonOmitReplica || hasStamps
     case .requested, .forced: mayOmitReplica && (hasStamps || !exemptNodes.isEmpty)
     }
   }
@@ -110,9 +109,16 @@ package struct SwitchoverFacts: Sendable {
   /// Whether daemons may confirm writes without a slow replica.
   private var mayOmitReplica: Bool { avoidsSlowNodes && areWritesReplicated }
 
+  /// The daemons' settings may differ from a guard's. They restrict a sentinel before they leave
+  /// out a replica, unless all sentinels share its host.
+  private var mayAnyDaemonOmitReplica: Bool {
+    mayOmitReplica
+      || ([leader] + otherSentinels).contains { $0.record?.restriction.isVoteOnly == true }
+  }
+
   /// A guard cannot tell which replica the daemons avoid.
   private func isExempt(_ replica: NodeAddress, _ purpose: SwitchoverPurpose) -> Bool {
-    exemptNodes.contains(replica) || purpose == .nodeStop && mayOmitReplica
+    exemptNodes.contains(replica) || purpose == .nodeStop && mayAnyDaemonOmitReplica
   }
 
   package func verdict(for purpose: SwitchoverPurpose) -> SwitchoverVerdict {

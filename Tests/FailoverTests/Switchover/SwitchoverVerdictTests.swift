@@ -101,6 +101,10 @@ import Testing
     row("unavailable unavailable unavailable no") {
       ($0.avoidsSlowNodes, $0.areWritesReplicated, $0.mayPause) = (true, false, false)
     }
+    row("unavailable unavailable no no") {
+      $0.mayPause = false
+      $0.leader.record?.restriction = .active
+    }
     row("lag lag no lag") {
       $0.areWritesReplicated = false
       $0.replicas[replica]?.identity.isLinkedToMaster = false
@@ -115,6 +119,8 @@ import Testing
     }
     let all = SwitchoverPurpose.allCases
     #expect(purposes { _ in } == [.automatic])
+    #expect(
+      purposes { $0.otherSentinels[0].record?.restriction = .ending } == [.nodeStop, .automatic])
     #expect(purposes { $0.hasStamps = true } == [.nodeStop, .automatic])
     #expect(purposes { $0.avoidsSlowNodes = true } == [.nodeStop, .automatic])
     #expect(purposes { ($0.avoidsSlowNodes, $0.hasStamps) = (true, true) } == all)
