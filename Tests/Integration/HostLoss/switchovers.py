@@ -1,26 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks of switchovers: an operator's in adverse conditions, and those that the daemons start themselves."""
 import contextlib
+import re
+import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 
 from apps import CALM_SECONDS, App, clients_of, start_apps, stop_and_check, wait_for_writes
+from event_check import STALL
 from guards import Guards
 from host_checks import expect
 from hostlab import oracle
 from hostlab.lab import MASTER_HOST, SERVER_HOSTS, HostLab
 from hostlab.oracle import Symptoms
+from hostlab.server import Server
 from routine_events import frozen
 
 import resp
 from process_lab import poll
+from topology import MASTER_NAME
 
 FULL_RESYNC = "full resync"
 NOT_MOVED = "the master was not moved"
 # Longer than a daemon waits before it spreads the masters, and than its turn lasts.
 OBSERVED_SECONDS = 20
 MOVE_SECONDS = 45
+# Just below failover.waitMilliseconds.
+WAIT_SECONDS = 14
+BUS_PORT_OFFSET = 10_000
+LIBRARY = "#!lua name=lab\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)"
 
 
 @contextlib.contextmanager
@@ -57,6 +67,37 @@ def _started_count(apps: list[App]) -> int:
     return sum(str(app.call("HOLDFAST.EVENTS")).count("started a switchover") for app in apps)
 
 
+def _promoted(replicas: list[Server]) -> Server:
+    return poll("a promotion", lambda: next((each for each in replicas if each.ask("ROLE")[0] == b"master"), None),
+                0.001, MOVE_SECONDS)
+
+
+@contextlib.contextmanager
+def _pausable_commands(lab: HostLab, apps: list[App]) -> Iterator[Symptoms]:
+    """Keeps sending each kind of command that a pause blocks. Yields the errors, by command."""
+    key, errors = f"{lab.key_prefix}busy", {}
+    publish = ("PUBLISH", "chat", "text")
+    pipelines = [[publish], [("SPUBLISH", key, "text")], [("PFCOUNT", f"{key}:visitors")],
+                 [("EVAL", "return redis.call('PUBLISH', 'chat', 'text')", 1, key)], [("FCALL", "count", 1, key)],
+                 [("MULTI",), ("INCR", key), publish, ("EXEC",)], [("SESSION.CREATE", "{}")],
+                 [("HOLDFAST.DURABILITY", "ASYNC"), ("INCR", key)]]
+
+    def send(connection: resp.Connection, commands: list[tuple[object, ...]]) -> None:
+        try:
+            for command in commands:
+                connection.call(*command)
+        except (OSError, resp.ErrorReply) as error:
+            errors.setdefault(f"error for {commands[0][0]}", repr(error))
+
+    for shard in lab.shards:
+        shard[0].ask("FUNCTION", "LOAD", LIBRARY)
+    with contextlib.ExitStack() as stack:
+        for app in apps:
+            for commands in pipelines:
+                stack.enter_context(_repeating(partial(send, stack.enter_context(app.connect()), commands), 0.02))
+        yield errors
+
+
 def _deny(lab: HostLab, command: str) -> None:
     for node in lab.nodes:
         node.ask("ACL", "SETUSER", "holdfast", f"-{command}")
@@ -82,7 +123,7 @@ def late_ping(lab: HostLab, settings: list[str]) -> Symptoms:
     apps, began = start_apps(lab, settings), time.monotonic()
     switchover, (master, *replicas) = lab.start_switchover("--now"), lab.shards[0]
     with master.connect() as direct:
-        poll("a promotion", lambda: any(each.ask("ROLE")[0] == b"master" for each in replicas), 0.001)
+        _promoted(replicas)
         direct.call("DEBUG", "REPLICATE", "PING")
     expect(switchover.wait(60) == 0, lab.log_of("switchover"))
     symptoms = _symptoms(lab, apps, began)
@@ -145,6 +186,98 @@ def interrupted(lab: HostLab, settings: list[str], kills_master: bool) -> Sympto
     actor.call("HOLDFAST.DRILL", "PLANNED", "SYNCED")
     (lab.first_master if kills_master else actor.daemon.process).kill()
     return _symptoms(lab, apps, began, crashes=1)
+
+
+def publishers(lab: HostLab, settings: list[str], rounds: int = 1) -> Symptoms:
+    """No command fails in an operator's switchover or a guarded restart, whichever daemon it goes through."""
+    apps, began, guards = start_apps(lab, settings, settings), time.monotonic(), Guards(lab)
+    # Otherwise, each handover would wait until the sentinels have seen the previous one.
+    lab.set_sentinel_polling(info_milliseconds=1000)
+    with _pausable_commands(lab, apps) as errors:
+        for _ in range(rounds):
+            lab.wait_until_ready()
+            _switch(lab, "--now")
+            master = lab.settled_masters()[0]
+            # A short timeout leaves no time to wait for the shortest pause.
+            guards.finish(guards.begin("stop", master, "--timeout", "5s"))
+            lab.shut_down(master)
+            guards.start(master)
+            lab.settled_masters()
+    return errors | _symptoms(lab, apps, began, failovers=2 * rounds)
+
+
+def publishers_and_slow_master(lab: HostLab, settings: list[str]) -> Symptoms:
+    apps, began = start_apps(lab, settings, settings), time.monotonic()
+    with _pausable_commands(lab, apps) as errors, lab.first_master.throttled():
+        poll("a promotion", lab.promotions, seconds=MOVE_SECONDS)
+        wait_for_writes(apps, CALM_SECONDS)
+    return errors | _symptoms(lab, apps, began)
+
+
+def _resumes(lab: HostLab, apps: list[App], since: float, seconds: float) -> Symptoms:
+    """Writes must resume this soon. Only requests that have waited for their whole deadline may fail."""
+    fault = time.monotonic()
+    try:
+        wait_for_writes(apps, seconds=seconds)
+    except RuntimeError:
+        return {STALL: f"writes did not resume within {seconds:g} s"}
+    if time.monotonic() - fault > WAIT_SECONDS:
+        since = time.monotonic()
+    lab.set_sentinel_polling(info_milliseconds=1000, hello_milliseconds=500)
+    wait_for_writes(apps, CALM_SECONDS)
+    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=since, failovers=2)
+
+
+def lost_successor(lab: HostLab, settings: list[str], is_promoted: bool = True) -> Symptoms:
+    """The selected replica crashes, just before or after its promotion. Sentinel alone would wait for 15 s."""
+    apps, began = start_apps(lab, settings, settings), time.monotonic()
+    replicas, timeouts = lab.shards[0][1:], _failover_timeouts(lab)
+    lab.start_switchover(*lab.switchover_options, "--now")
+    (_promoted(replicas) if is_promoted else _selected(lab)).kill()
+    symptoms = _resumes(lab, apps, began, 12)
+    poll("the sentinels' own failover-timeout", lambda: _failover_timeouts(lab) == timeouts)
+    return symptoms
+
+
+def lost_leader(lab: HostLab, settings: list[str], loses_host: bool) -> Symptoms:
+    """The leader dies before it has announced the promotion. A silent one is awaited for 13 s."""
+    apps, began, leader = start_apps(lab, settings, settings), time.monotonic(), lab.sentinels[-1]
+    lab.start_switchover("--now")
+    _promoted(lab.shards[0][1:])
+    leader.process.send_signal(signal.SIGSTOP)
+    if loses_host:
+        lab.isolate(leader.host)
+    leader.kill()
+    expect("+try-failover" in lab.log_of(leader.name), "another sentinel has led the failover")
+    return _resumes(lab, apps, began, 22 if loses_host else 12)
+
+
+def _selected(lab: HostLab) -> Server:
+    def find() -> Server | None:
+        logs = lab.sentinel_logs()
+        return next((node for node in lab.nodes if f"+selected-slave slave {node.address}" in logs), None)
+
+    return poll("a selected replica", find, 0.005)
+
+
+def _failover_timeouts(lab: HostLab) -> list[bytes]:
+    records = [sentinel.ask("SENTINEL", "MASTER", MASTER_NAME) for sentinel in lab.sentinels]
+    return [record[record.index(b"failover-timeout") + 1] for record in records]
+
+
+def guard_with_reconnecting_replicas(lab: HostLab, settings: list[str]) -> Symptoms:
+    """As after a stall of their master, the replicas briefly lack their link to it on the cluster bus."""
+    apps, began, guards = start_apps(lab, settings), time.monotonic(), Guards(lab)
+    master, *replicas = lab.shards[0]
+    lab.network.reset_connections(master.host, master.port + BUS_PORT_OFFSET)
+    for replica in replicas:
+        replica.ask("PUBLISH", "chat", "")
+    guard = guards.begin("stop", master)
+    poll("a rejected CLUSTER FAILOVER", lambda: any(
+        re.search(rb"cluster\|failover:.*failed_calls=[1-9]", each.ask("INFO", "commandstats")) for each in replicas))
+    lab.network.end_drops()
+    guards.finish(guard)
+    return _symptoms(lab, apps, began)
 
 
 def guard_without_unpause(lab: HostLab, settings: list[str]) -> Symptoms:

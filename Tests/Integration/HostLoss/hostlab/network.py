@@ -125,6 +125,10 @@ class Network:
         # A delayed packet passes the router twice.
         _nft(f'add rule ip router lossy iifname != "detour" {match} numgen random mod 100 <= {percent - 1} drop')
 
+    def reset_connections(self, host: str, port: int) -> None:
+        """Resets the connections of other hosts to this port, until `end_drops`."""
+        _nft(f"add rule ip router lossy ip daddr {host} tcp dport {port} reject with tcp reset")
+
     def end_drops(self) -> None:
         _nft("flush chain ip router lossy")
 
