@@ -67,7 +67,7 @@ extension SentinelHandover {
     // A failover that takes longer must not keep a healthy master paused.
     let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
     var stuckAt: ContinuousClock.Instant? = .now + Self.stuckTime
-    var link = leader
+    var (link, hasLeaderDied) = (leader, false)
     repeat {
       if .now < renewalsEnd, let times = writePause, times.isRenewable,
         freeze == .renewed || times.isExpiring(at: now)
@@ -92,9 +92,13 @@ extension SentinelHandover {
       } else if let promoted = await confirmedMaster(leaderNames: poll?.master) {
         return promoted
       } else if poll?.master == nil {
-        if isStuck { await giveBack(&others) }
+        if isStuck || hasLeaderDied { await giveBack(&others) }
         try await Task.sleep(for: Self.pollInterval * 10)
-        link = (try? await site.sentinelLinks.open(link.address)) ?? link
+        do throws(ConnectionError) {
+          link = try await site.sentinelLinks.open(link.address)
+        } catch {
+          hasLeaderDied = error.failure == .refused
+        }
       }
       try await Task.sleep(for: Self.pollInterval)
     } while .now < deadline
@@ -162,7 +166,7 @@ extension SentinelHandover {
         || facts.replicas.values.contains { $0.identity.runID == node.runID })
   }
 
-  /// Returns the replicas that were told to follow the promoted node.
+  /// Returns the replicas that now follow the promoted node.
   private func repoint(to node: NodeAddress, _ promoted: NodeIdentity) async -> [ServerLink] {
     let others: [NodeAddress] = (facts.leader.replicas ?? []).filter {
       $0.address != node && !$0.flags.contains(.subjectivelyDown)
