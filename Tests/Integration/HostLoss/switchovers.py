@@ -240,16 +240,20 @@ def lost_successor(lab: HostLab, settings: list[str], is_promoted: bool = True) 
 
 
 def lost_leader(lab: HostLab, settings: list[str], loses_host: bool) -> Symptoms:
-    """The leader dies before it has announced the promotion. A silent one is awaited for 13 s."""
+    """The leader dies between the daemons' early cutover and its announcement of the promotion.
+
+    As after a plain failover, writes wait until the other sentinels revert that promotion, within two polls of 10 s.
+    They would take at least 25 s to replace an old master that had been demoted.
+    """
     apps, began, leader = start_apps(lab, settings, settings), time.monotonic(), lab.sentinels[-1]
     lab.start_switchover("--now")
-    _promoted(lab.shards[0][1:])
+    poll("the early cutover", lambda: all("(generation 2)" in lab.log_of(app.name) for app in apps), 0.005)
     leader.process.send_signal(signal.SIGSTOP)
     if loses_host:
         lab.isolate(leader.host)
     leader.kill()
     expect("+try-failover" in lab.log_of(leader.name), "another sentinel has led the failover")
-    return _resumes(lab, apps, began, 22 if loses_host else 12)
+    return _resumes(lab, apps, began, 24)
 
 
 def _selected(lab: HostLab) -> Server:
