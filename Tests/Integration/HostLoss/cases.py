@@ -64,7 +64,12 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "ten daemons", Case(
         partial(switchovers.slow_master, daemon_count=10, observed_seconds=switchovers.OBSERVED_SECONDS), setup)
     yield "control without avoidance", Case(switchovers.slow_master, setup, manual, switchovers.NOT_MOVED)
+    timed = replace(setup, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS)
+    yield "publishers", Case(switchovers.publishers, timed)
+    yield "publishers and a slow master", Case(switchovers.publishers_and_slow_master, setup)
+    yield "killed new master", Case(switchovers.lost_successor, timed)
     if plain.is_cluster:
+        yield "reconnecting replicas", Case(switchovers.guard_with_reconnecting_replicas, setup)
         yield "spread", Case(switchovers.spread, setup)
         yield "late stop and spread", Case(
             partial(switchovers.spread, observed_seconds=switchovers.OBSERVED_SECONDS), setup)
@@ -80,6 +85,9 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "older ACL and full memory", Case(partial(switchovers.full_memory, may_pause=False), setup)
     yield "older ACL and the guard", Case(switchovers.guard_without_unpause, setup)
     yield "lagging replica", Case(switchovers.lagging_replica, setup)
+    yield "killed selected replica", Case(partial(switchovers.lost_successor, is_promoted=False), timed)
+    for name, loses_host in ("killed leader", False), ("lost host of the leader", True):
+        yield name, Case(partial(switchovers.lost_leader, loses_host=loses_host), timed)
     for name, kills_master in ("master", True), ("daemon", False):
         yield f"killed {name}", Case(partial(switchovers.interrupted, kills_master=kills_master), setup)
 
@@ -192,6 +200,7 @@ QUICK = (
     "sentinel: slow replica",
     "cluster: handover, spread",
     "sentinel: handover, slow master",
+    "sentinel: handover, publishers",
     "cluster: reboot",
     "cluster: replica restarts",
     "sentinel: clean restart, ACLs",
