@@ -5,7 +5,8 @@ import Failover
 ///
 /// The servers can elect a running replica however old its data is. So **only the node with the
 /// newest data starts**, and the others stay closed until it is the master. For the same reason,
-/// a node never waits while an older one could be elected.
+/// a node never waits while an older one could be elected. The conditions are named after the rules
+/// under "Before a start" in `guides/guard.md`.
 struct MasterlessShard {
   /// An append-only file has a write after this time, including the error of the replicas' reports.
   private static let syncTime = Duration.seconds(4)
@@ -61,12 +62,12 @@ struct MasterlessShard {
 
   /// - Parameter now: Milliseconds since 1970.
   func verdict(_ disk: DiskState, _ timer: SilenceTimer, now: Int64) -> StartVerdict {
-    let needsNoCheck = disk.content == .unused || unpromotable.contains(own)
-    if own != master, needsNoCheck || peers[master]?.isUnreadable == true { return .follow(master) }
+    if startsWithoutComparison(disk) { return .follow(master) }
     let ahead = nodes { $0.report.map { mayBeAhead($0, of: disk, now: now) } == true }
     let candidates = ahead.filter { !unpromotable.contains($0) }
     // No failover would end a wait for the other replicas.
-    let awaited = own == master && !(disk.isRecent && timer.hasExpired) ? ahead : candidates
+    let waitsForUnpromotable = own == master && !(disk.isRecent && timer.hasExpired)
+    let awaited = waitsForUnpromotable ? ahead : candidates
     if let replica = awaited.first {
       return promotion(among: awaited, disk, timer).map { .promote($0, replacing: master) }
         ?? .wait(.replicaMayBeAhead(replica))
@@ -85,6 +86,23 @@ struct MasterlessShard {
       .filter { !unpromotable.contains($0) }
   }
 
+  /// A replica has nothing to protect, cannot be elected, or has a master that is running.
+  private func startsWithoutComparison(_ disk: DiskState) -> Bool {
+    own != master
+      && (disk.content == .unused || unpromotable.contains(own)
+        || peers[master]?.isUnreadable == true)
+  }
+
+  private var haveAllReplicasStayedUp: Bool {
+    peers.count > 1 && peers.values.allSatisfy { $0.report?.hasBeenLinked == true }
+  }
+
+  /// A master that has outlived a replica's link has saved all that it sent.
+  private func hasOutlivedLink(of node: NodeReport, _ disk: DiskState) -> Bool {
+    guard own == master, disk.isRecent, node.hasBeenLinked, let masterSilence else { return false }
+    return node.timeSinceContact ?? .zero >= masterSilence + Self.syncTime
+  }
+
   /// Each acknowledged write is on two nodes, so the others have it if only one is missing.
   private func hasQuorum(_ disk: DiskState) -> Bool {
     let missing = nodes { $0.silence != nil || $0.disk?.hasData == false }
@@ -95,24 +113,18 @@ struct MasterlessShard {
     var node = node
     // If every replica has stayed up, one has all acknowledged writes. A failover is then faster
     // than loading a master that has only a few unacknowledged ones more.
-    if peers.count > 1, peers.values.allSatisfy({ $0.report?.hasBeenLinked == true }) {
-      node.timeMark = nil
-    }
-    if disk.isAhead(of: node, now: now) { return false }
-    // A master that has outlived a replica's link has saved all that it sent.
-    if own == master, disk.isRecent, node.hasBeenLinked, let masterSilence,
-      node.timeSinceContact ?? .zero >= masterSilence + Self.syncTime
-    {
-      return false
-    }
+    if haveAllReplicasStayedUp { node.timeMark = nil }
+    if disk.isAhead(of: node, now: now) || hasOutlivedLink(of: node, disk) { return false }
     // An equal replica takes over sooner than the master loads, unless no election is coming.
     let position = DiskState.Position(
       replicationID: node.identity.replicationID, offset: node.identity.offset)
-    if own == master, disk.position == position, node.linkDownTime >= electionTime { return false }
+    let masterWinsTie =
+      own == master && disk.position == position && node.linkDownTime >= electionTime
+    if masterWinsTie { return false }
     if node.hasBeenLinked || node.isSuccessor { return true }
     // The node has nothing from this master's last run, but that can still be more than the disk.
-    return own == master && !disk.isRecent
-      && (node.hasReplicated || disk.content == .empty && node.hasData)
+    let isMasterDiskOutdated = own == master && !disk.isRecent
+    return isMasterDiskOutdated && (node.hasReplicated || disk.content == .empty && node.hasData)
   }
 
   /// Returns the replica to promote, if the servers will not do that soon.
@@ -138,7 +150,8 @@ struct MasterlessShard {
     if reports.allSatisfy(\.isSuccessor) { return best }
     let hasElectionFailed =
       timer.exceedsGap && reports.allSatisfy { $0.linkDownTime >= electionTime }
-    return hasElectionFailed && (silent.isEmpty || timer.hasExpired && hasQuorum(disk)) ? best : nil
+    let hasWaitedForOthers = silent.isEmpty || timer.hasExpired && hasQuorum(disk)
+    return hasElectionFailed && hasWaitedForOthers ? best : nil
   }
 
   private func verdictForMaster(
@@ -146,26 +159,29 @@ struct MasterlessShard {
   ) -> StartVerdict {
     if isFailingOver { return .wait(.failoverInProgress) }
     if let node = nodes(where: \.isUnreadable).first { return wait(for: node, isLimited: false) }
-    if hasHiddenReplicas, disk.content != .complete, !disk.isRecent || timer.elapsed < electionTime
-    {
+    let hasStoppedCleanly = disk.content == .complete
+    let hiddenReplicaMayBeAhead =
+      hasHiddenReplicas && !hasStoppedCleanly && (!disk.isRecent || timer.elapsed < electionTime)
+    if hiddenReplicaMayBeAhead {
       let text = "a replica with replica-announced no cannot be checked"
       return .wait(.silent(text, isLimited: disk.isRecent))
     }
-    let isCertain = disk.content == .complete && (isMasterConfirmed || silent.count < peers.count)
-    let start = StartVerdict.startAsMaster(despite: isCertain ? [] : silent + ahead)
+    let noReplicaCanBeAhead = hasStoppedCleanly && (isMasterConfirmed || silent.count < peers.count)
+    let start = StartVerdict.startAsMaster(despite: noReplicaCanBeAhead ? [] : silent + ahead)
+    let outdatedReplicaCouldBeElected = disk.hasData && !electable.isEmpty
     // One missed answer does not make a replica silent.
-    if disk.hasData, !electable.isEmpty, silent.isEmpty || timer.elapsed > .zero { return start }
+    if outdatedReplicaCouldBeElected, silent.isEmpty || timer.elapsed > .zero { return start }
     if let newest = newest(
       of: peers.compactMapValues(\.disk).filter { $1.order(to: disk) == .newer })
     {
       return .wait(.newerDisk(newest))
     }
     guard let node = silent.first else { return start }
-    guard disk.isRecent, isMasterConfirmed || hasQuorum(disk) else {
-      return wait(for: node, isLimited: false)
-    }
-    return timer.hasExpired || isCertain && timer.exceedsGap
-      ? start : wait(for: node, isLimited: isCertain || timer.limit != nil)
+    let doEnoughServersAnswer = isMasterConfirmed || hasQuorum(disk)
+    guard disk.isRecent, doEnoughServersAnswer else { return wait(for: node, isLimited: false) }
+    let hasWaitedForOthers = timer.hasExpired || noReplicaCanBeAhead && timer.exceedsGap
+    return hasWaitedForOthers
+      ? start : wait(for: node, isLimited: noReplicaCanBeAhead || timer.limit != nil)
   }
 
   private func verdictForReplica(_ disk: DiskState, _ timer: SilenceTimer) -> StartVerdict {
@@ -173,23 +189,25 @@ struct MasterlessShard {
     func beatsMaster(_ disk: DiskState) -> Bool {
       masterDisk.map { disk.order(to: $0) == .newer } ?? true
     }
-    guard beatsMaster(disk), masterDisk?.hasData != true || electable.isEmpty else {
-      return .wait(.masterStarting(master))
-    }
+    let isMasterWaitingWithData = masterDisk?.hasData == true
+    let masterStartsFirst = !beatsMaster(disk) || isMasterWaitingWithData && !electable.isEmpty
+    if masterStartsFirst { return .wait(.masterStarting(master)) }
     // A node that has started unchecked must not be the only candidate. If it has an older guard,
     // the master may have one too, which waits for this node.
     let unchecked = nodes { $0.isUnreadable || $0.report?.hasBeenLinked == false }
-    if masterDisk?.hasData != true, !unpromotable.isSuperset(of: unchecked) {
+    let outdatedReplicaCouldBeElected =
+      !isMasterWaitingWithData && !unpromotable.isSuperset(of: unchecked)
+    if outdatedReplicaCouldBeElected {
       if isFailingOver { return .wait(.failoverInProgress) }
       return disk.hasData ? .follow(master) : .wait(.masterStarting(master))
     }
-    if let node = silent.first, !hasQuorum(disk), masterDisk?.isRecent != true || !isMasterConfirmed
-    {
-      return wait(for: node, isLimited: false)
-    }
+    let isNewerThanCurrentMaster = masterDisk?.isRecent == true && isMasterConfirmed
+    let needsMoreNodes = !hasQuorum(disk) && !isNewerThanCurrentMaster
+    if needsMoreNodes, let node = silent.first { return wait(for: node, isLimited: false) }
     let rivals = peers.compactMapValues(\.disk).filter { $0 != master && beatsMaster($1) }
     // Without proof, the files' times beat Sentinel's arbitrary choice. A cluster makes none.
-    if !electsRestartedReplicas, masterDisk == nil,
+    let needsProof = !electsRestartedReplicas && masterDisk == nil
+    if needsProof,
       let rival = rivals.filter({ disk.order(to: $1) == nil }).keys.distinct.first
     {
       return .wait(.incomparable(rival))
@@ -200,9 +218,8 @@ struct MasterlessShard {
     if let node = silent.first, !timer.hasExpired {
       return wait(for: node, isLimited: timer.limit != nil)
     }
-    guard masterDisk != nil || isMasterMarkedDown else {
-      return .wait(.masterReachableByOthers(master))
-    }
+    let isMasterStopped = masterDisk != nil || isMasterMarkedDown
+    guard isMasterStopped else { return .wait(.masterReachableByOthers(master)) }
     guard timer.exceedsGap else { return .wait(.comparing) }
     // A single replica was compared with no other node, so a returning master outranks it.
     return nodes { $0.disk != nil }.isEmpty ? .follow(master) : .startAsSuccessor(of: master)
