@@ -21,4 +21,7 @@ package enum StampKey {
     let tag = rest.prefix { $0 != UInt8(ascii: "}") }
     return !tag.isEmpty && tag.count == rest.count - 1
   }
+
+  /// For hot loops in other modules, which cannot specialize ``matches(_:)``.
+  package static func matches(bytes key: UnsafeRawBufferPointer) -> Bool { matches(key) }
 }

@@ -9,6 +9,8 @@ import Settings
 struct NodeFile: Sendable {
   private static let bytesMax = 16 << 20
   private static let filesMax = 256
+  /// Redis splits a single argument of these directives again (`MULTI_ARG_CONFIG`).
+  private static let listDirectives: Set<String> = ["bind", "replicaof", "save"]
 
   let path: String
   /// The arguments of each directive's last occurrence.
@@ -106,8 +108,14 @@ struct NodeFile: Sendable {
     return ip.hasPrefix("127.") || devices.contains { $0.address?.ipAddress == ip }
   }
 
+  /// The resolver rejects even an IP address if the host has no address of that family yet.
+  static func address(of host: String, port: Int) throws -> SocketAddress {
+    try (try? SocketAddress(ipAddress: host, port: port))
+      ?? SocketAddress.makeAddressResolvingHost(host, port: port)
+  }
+
   private static func resolve(_ host: String) -> String? {
-    try? SocketAddress.makeAddressResolvingHost(host, port: 0).ipAddress
+    try? address(of: host, port: 0).ipAddress
   }
 
   static func lines(of path: String) throws -> [Substring] {
@@ -138,7 +146,9 @@ struct NodeFile: Sendable {
       case "include": for match in Self.expand(inDataDirectory(words[1])) { try include(match) }
       default:
         let current = name.hasPrefix("slave") ? "replica\(name.dropFirst(5))" : name
-        directives[current] = Array(words.dropFirst())
+        let isQuotedList =
+          Self.listDirectives.contains(current) && words.count == 2 && !words[1].isEmpty
+        directives[current] = isQuotedList ? splitDirective(words[1]) : Array(words.dropFirst())
       }
     }
   }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import NIOCore
 import Settings
 import Setup
 
@@ -87,7 +88,7 @@ package struct NodeGuard: Sendable {
       return ClusterGuard(
         file: node, seeds: settings.cluster.addresses, usesTLS: redis.tls.enabled, nodes: nodes)
     } else {
-      guard NodeFile.isLocal("127.0.0.1") else {
+      guard (try? System.enumerateDevices()) != nil else {
         throw GuardError("Cannot list this host's addresses. Allow AF_NETLINK in the unit.")
       }
       let login =
@@ -111,6 +112,8 @@ package struct NodeGuard: Sendable {
 
   package func beforeStop(timeout: Duration) async throws -> String {
     defer { DataFiles(of: node).recordStop() }
+    // systemd sets this variable if it runs the stop commands after Redis has exited by itself.
+    if environment["EXIT_CODE"] == nil { DataFiles(of: node).forgetStart() }
     let (topology, deadline) = (try topology(of: node), ContinuousClock.now + timeout)
     do {
       return try await repeating(until: deadline, reminder: nil) {

@@ -91,7 +91,7 @@ package struct GuardedHost {
     settingsFile.map { ["--config", $0] } ?? []
   }
 
-  /// Throws the problems that `guard check` finds inside the unit's sandbox.
+  /// Throws the problems that `guard check` finds inside the unit's sandbox, or logs its notes.
   private func runTrial(of unit: ServerUnit, source: String, _ program: String, _ options: [String])
     throws
   {
@@ -110,6 +110,8 @@ package struct GuardedHost {
       }
     }
     guard try programs.run(["systemctl", "start", "--quiet", trial.name]).status != 0 else {
+      let lines = (try? NodeFile.lines(of: trial.outputPath)) ?? []
+      for note in lines where note != NodeGuard.successMessage { log("\(unit.name): \(note)") }
       return
     }
     let problems = try NodeFile.lines(of: trial.outputPath).joined(separator: "\n")

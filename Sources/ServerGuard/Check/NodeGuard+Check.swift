@@ -23,6 +23,12 @@ extension NodeGuard {
     return problems
   }
 
+  /// The last line of a check that passes. Any notes precede it.
+  package static let successMessage = "Found no problem."
+
+  /// What the operator should know, although it does not hinder the guard.
+  package var notes: [String] { [DataFiles(of: node).keptNote].compactMap { $0 } }
+
   private static var groupName: String {
     getgrgid(getegid()).map { String(cString: $0.pointee.gr_name) } ?? "\(getegid())"
   }

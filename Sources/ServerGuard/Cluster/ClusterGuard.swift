@@ -16,6 +16,10 @@ struct ClusterGuard: GuardedTopology {
 
   func situation(_ disk: DiskState, markAt location: MarkLocation?) async throws -> StartSituation {
     let lines = try file.savedLines()
+    if file.lostClusterState(despite: disk) != nil {
+      let tables = await Answers(of: seeds, table).values.values
+      return .decided(ClusterStart.verdictWithoutState(Array(tables), isOwn: file.isOwn))
+    }
     guard let saved = try file.savedTable(lines, usesTLS: usesTLS), saved.ownMaster != nil else {
       return .decided(.startUnchanged)
     }

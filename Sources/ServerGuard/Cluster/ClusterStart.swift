@@ -49,6 +49,18 @@ struct ClusterStart {
     }
   }
 
+  /// The verdict for a node that has data but no `nodes.conf`. While a new ID answers at a master's
+  /// address, the cluster does not mark that master as down, and so cannot replace it.
+  static func verdictWithoutState(_ tables: [ClusterNodeTable], isOwn: (NodeAddress) -> Bool)
+    -> StartVerdict
+  {
+    guard !tables.isEmpty else { return .wait(.clusterStateLost(isLimited: true)) }
+    let isMaster = tables.flatMap(\.nodes).contains {
+      !$0.slots.isEmpty && $0.address.map(isOwn) == true
+    }
+    return isMaster ? .wait(.clusterStateLost(isLimited: false)) : .startUnchanged
+  }
+
   /// Follows the slots through all failovers. A migration of some slots replaces no master.
   private static func successor(of former: ClusterNode, among claims: [ClusterNode]) -> ClusterNode
   {
@@ -68,6 +80,9 @@ struct ClusterStart {
     for (address, node) in members {
       let isSame = tables[address]?.myself?.id ?? node.id == node.id
       peers[address] = isSame ? answers[address] : .silent("\(address) has lost its nodes.conf")
+      if answers[address]?.beacon != nil, tables[address]?.myself?.id != node.id {
+        peers[address] = .foreignGuard(at: address)
+      }
     }
     // A shard of three nodes must not pass for one of two.
     if peers.count < 2, let address = unattached.first(where: { answers[$0]?.silence != nil }) {
@@ -77,6 +92,8 @@ struct ClusterStart {
     let named = master.id == own.id ? ownAddress : members.first { $1.id == master.id }?.key
     guard let named else { return .decided(.startUnchanged) }
     if let report = peers[named]?.report, report.identity.isMaster {
+      // If its load fails, a cluster cannot elect a replica that has started meanwhile.
+      if report.isLoading { return .decided(.wait(.masterStarting(named))) }
       // The node starts as a master, and learns of its successor only from the cluster's bus.
       let late = members.filter {
         $1.masterID == own.id && peers[$0]?.report?.hasBeenLinked == true

@@ -7,10 +7,19 @@ struct MarkLocation: Equatable, Sendable {
   let key: String
 }
 
-/// Collects a ``WriteHistory`` from the commands of append-only files.
+/// Collects a ``WriteHistory`` from the commands of append-only files. Other nodes wait for the
+/// result, so a command causes no allocation.
 struct AppendOnlyLog {
+  enum Ending: Equatable {
+    case complete
+    /// The last command or transaction is incomplete.
+    case truncated
+    /// The command at this offset is malformed. Further commands may follow it.
+    case invalid(offset: Int, hidesCommands: Bool)
+  }
+
   private enum Entry {
-    case mark(Int64, MarkLocation)
+    case mark(Int64, database: Int64, key: UnsafeRawBufferPointer)
     case registration
   }
 
@@ -21,8 +30,11 @@ struct AppendOnlyLog {
   private var writeCount: Int64 = 0
   private var database: Int64 = 0
   /// The entries and other writes of the current transaction. Redis discards an incomplete one.
-  private var pending: (entries: [Entry], writeCount: Int64) = ([], 0)
+  private var pendingEntries: [Entry] = []
+  private var pendingWriteCount: Int64 = 0
   private var isInTransaction = false
+  /// Like the entries, it points into the file that is being read.
+  private var lastKey: (database: Int64, name: UnsafeRawBufferPointer)?
 
   var history: WriteHistory? {
     lastRegistration.map {
@@ -33,75 +45,64 @@ struct AppendOnlyLog {
   }
 
   /// Reads up to the first incomplete or invalid command.
-  mutating func read(_ bytes: UnsafeRawBufferPointer) {
-    var (offset, arguments) = (0, [Slice<UnsafeRawBufferPointer>]())
-    while offset < bytes.count {
-      if bytes[offset] == UInt8(ascii: "#") {
-        offset = (bytes[offset...].firstIndex(of: UInt8(ascii: "\n")) ?? bytes.count) + 1
-        continue
+  mutating func read(_ bytes: UnsafeRawBufferPointer) -> Ending {
+    defer {
+      if let lastKey {
+        let name = String(decoding: lastKey.name, as: UTF8.self)
+        lastLocation = MarkLocation(database: lastKey.database, key: name)
       }
-      guard let count = Self.length(after: "*", bytes, &offset), count > 0 else { return }
-      arguments.removeAll(keepingCapacity: true)
-      for index in 0..<count {
-        guard let length = Self.length(after: "$", bytes, &offset),
-          length + 2 <= bytes.count - offset
-        else { return }
-        if index < 4 { arguments.append(bytes[offset..<offset + length]) }
-        offset += length + 2
-      }
-      handle(arguments)
+      (lastKey, pendingEntries, pendingWriteCount, isInTransaction) = (nil, [], 0, false)
     }
+    guard var scanner = LogScanner(bytes) else { return .complete }
+    while scanner.next() { handle(scanner) }
+    return scanner.ending == .complete && isInTransaction ? .truncated : scanner.ending
   }
 
-  private mutating func handle(_ arguments: [Slice<UnsafeRawBufferPointer>]) {
-    func text(_ index: Int) -> String {
-      String(decoding: UnsafeRawBufferPointer(rebasing: arguments[index]), as: UTF8.self)
-    }
-    switch (text(0), arguments.count) {
-    case ("MULTI", _): isInTransaction = true
-    case ("EXEC", _): isInTransaction = false
-    case ("SELECT", 2): database = Int64(text(1)) ?? 0
-    case ("PEXPIREAT", 3) where StampKey.matches(arguments[1]):
-      guard let expiry = Int64(text(2)), expiry > 0 else { break }
-      let location = MarkLocation(database: database, key: text(1))
-      pending.entries.append(.mark(expiry - StampKey.lifetimeMilliseconds, location))
+  private mutating func handle(_ command: LogScanner) {
+    switch command.argumentCount {
+    case 1 where command.isNamed("MULTI"): isInTransaction = true
+    case 1 where command.isNamed("EXEC"): isInTransaction = false
+    case 2 where command.isNamed("SELECT"): database = Self.number(command.second) ?? 0
+    case 3 where command.isNamed("PEXPIREAT") && StampKey.matches(bytes: command.second):
+      guard let expiry = Self.number(command.last), expiry > 0 else { break }
+      let mark = expiry - StampKey.lifetimeMilliseconds
+      pendingEntries.append(.mark(mark, database: database, key: command.second))
     // Only the members that count stamps contain a colon.
-    case ("ZADD", 4)
-    where StampKey.matches(arguments[1]) && !arguments[3].contains(UInt8(ascii: ":")):
-      pending.entries.append(.registration)
-    default: pending.writeCount += 1
+    case 4
+    where command.isNamed("ZADD") && !command.last.contains(UInt8(ascii: ":"))
+      && StampKey.matches(bytes: command.second):
+      pendingEntries.append(.registration)
+    default: pendingWriteCount += 1
     }
     if !isInTransaction { commit() }
   }
 
   private mutating func commit() {
-    writeCount += pending.writeCount
-    for entry in pending.entries {
+    writeCount += pendingWriteCount
+    pendingWriteCount = 0
+    guard !pendingEntries.isEmpty else { return }
+    for entry in pendingEntries {
       switch entry {
       case .registration: isRegistering = true
-      case .mark(let mark, let location):
+      case .mark(let mark, let database, let key):
         if isRegistering || lastRegistration == nil { lastRegistration = mark }
-        (isRegistering, lastLocation) = (false, location)
+        (isRegistering, lastKey) = (false, (database, key))
         guard mark != marks.last else { continue }
         marks.append(mark)
         writeCount = 0
       }
     }
-    pending = ([], 0)
+    pendingEntries.removeAll(keepingCapacity: true)
     if marks.count >= 2 * WriteHistory.marksMax { marks.removeFirst(WriteHistory.marksMax) }
   }
 
-  private static func length(
-    after prefix: Unicode.Scalar, _ bytes: UnsafeRawBufferPointer, _ offset: inout Int
-  ) -> Int? {
-    guard offset < bytes.count, bytes[offset] == UInt8(ascii: prefix) else { return nil }
-    var length = 0
-    offset += 1
-    while offset < bytes.count, length <= bytes.count, bytes[offset] &- UInt8(ascii: "0") < 10 {
-      length = length * 10 + Int(bytes[offset] - UInt8(ascii: "0"))
-      offset += 1
+  private static func number(_ digits: UnsafeRawBufferPointer) -> Int64? {
+    guard digits.count <= 18 else { return nil }
+    var number: Int64 = 0
+    for digit in digits {
+      guard digit &- UInt8(ascii: "0") < 10 else { return nil }
+      number = number * 10 + Int64(digit - UInt8(ascii: "0"))
     }
-    offset += 2
-    return offset <= bytes.count && bytes[offset - 1] == UInt8(ascii: "\n") ? length : nil
+    return number
   }
 }

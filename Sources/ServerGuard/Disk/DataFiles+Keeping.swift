@@ -1,11 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
+import Wording
 
 extension DataFiles {
+  private var keptDirectory: String { node.inDataDirectory("holdfast-kept-\(node.port)") }
+
+  /// Describes the kept files for the operator; nil if there are none.
+  var keptNote: String? {
+    guard let time = Self.modified(keptDirectory) else { return nil }
+    let bytes = Self.byteCount(
+      of: Directory.names(in: keptDirectory).map { "\(keptDirectory)/\($0)" })
+    let age = duration(milliseconds: max(0, HostClock.wallMilliseconds - time))
+    return
+      "\(keptDirectory) holds \(size(bytes: Int64(bytes))) of old data, kept \(age) ago. It can "
+      + "include sessions and keys that were deleted since. Delete it unless you need to recover "
+      + "writes; see guides/cold-start.md."
+  }
+
   /// Makes hard links to the files, which a full resync leaves intact, and returns their directory.
   /// They replace the previous generation.
   func keep() throws -> String {
-    let directory = node.inDataDirectory("holdfast-kept-\(node.port)")
+    let directory = keptDirectory
     let staging = directory + ".new"
     func failure(_ reason: String = String(cString: strerror(errno))) -> GuardError {
       Self.remove(staging)

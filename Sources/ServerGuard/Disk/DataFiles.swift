@@ -1,34 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-import RESP
 import Glibc
 
 /// The files from which a node loads its data.
 struct DataFiles {
   /// A snapshot of a new node has about 90 bytes. A node that has replicated also saves its
   /// replication ID, which adds over 70 bytes.
-  private static let emptyBytesMax = 128
+  static let emptyBytesMax = 128
   /// A later save is a periodic one of a node that did not stop after all.
   private static let stopMillisecondsMax: Int64 = 60_000
 
   let node: NodeFile
   /// In the order of loading.
   let paths: [String]
-  private let manifestPath: String
+  let logDirectory: String
+  let manifest: LogManifest
   private let snapshotPath: String
 
   init(of node: NodeFile) {
     let name = node["appendfilename"] ?? "appendonly.aof"
-    let directory = node.inDataDirectory(node["appenddirname"] ?? "appendonlydir")
     self.node = node
+    logDirectory = node.inDataDirectory(node["appenddirname"] ?? "appendonlydir")
     snapshotPath = node.inDataDirectory(node["dbfilename"] ?? "dump.rdb")
-    manifestPath = "\(directory)/\(name).manifest"
-    let parts: [String] = ((try? NodeFile.lines(of: manifestPath)) ?? []).compactMap { line in
-      let words = splitDirective(line)
-      func value(_ key: String) -> String? { words.drop { $0 != key }.dropFirst().first }
-      return value("type") == "h" ? nil : value("file").map { "\(directory)/\($0)" }
-    }
+    manifest = LogManifest(directory: logDirectory, name: name)
     // Without a manifest, Redis loads the single file of version 6.2.
-    let logs = parts.isEmpty ? [node.inDataDirectory(name)] : parts
+    let logs = manifest.parts.isEmpty ? [node.inDataDirectory(name)] : manifest.parts
     paths = node.isAppendOnly ? logs : [snapshotPath]
   }
 
@@ -38,10 +33,14 @@ struct DataFiles {
     let state = state
     let isSnapshotNewer =
       state.content != .complete && Self.modified(snapshotPath) ?? 0 > state.modified
-    return paths + [manifestPath] + (isSnapshotNewer ? [snapshotPath] : [])
+    return paths + [manifest.path] + (isSnapshotNewer ? [snapshotPath] : [])
   }
 
-  var byteCount: Int { paths.compactMap(Self.status).reduce(0) { $0 &+ Int($1.st_size) } }
+  var byteCount: Int { Self.byteCount(of: paths) }
+
+  static func byteCount(of paths: [String]) -> Int {
+    paths.compactMap(status).reduce(0) { $0 &+ Int($1.st_size) }
+  }
 
   /// Reads no more than a snapshot's header, so the history is missing.
   var state: DiskState {
@@ -62,40 +61,29 @@ struct DataFiles {
     return state
   }
 
-  /// Reads the commands since the last rewrite or, if they have no time mark, the snapshot.
-  func readHistory() -> (history: WriteHistory?, location: MarkLocation?) {
-    var (log, mark) = (AppendOnlyLog(), Int64?.none)
-    for path in paths { Self.withBytes(of: path) { log.read($0) } }
-    if let history = log.history { return (history, log.lastLocation) }
-    for path in paths.prefix(1) { Self.withBytes(of: path) { mark = Snapshot($0)?.timeMark } }
-    return (mark.map { WriteHistory(marks: [$0], lastRegistration: $0) }, nil)
+  /// Changes when Redis writes to the files, or an operator repairs them.
+  var fingerprint: Int64 {
+    (paths + [manifest.path, snapshotPath]).compactMap(Self.status).flatMap { status -> [Int64] in
+      [
+        Int64(status.st_size), Int64(status.st_mtim.tv_sec), Int64(status.st_mtim.tv_nsec),
+        Int64(status.st_mode), Int64(status.st_uid), Int64(status.st_gid),
+      ]
+    }.reduce(0) { $0 &* 1_000_003 &+ $1 }
   }
-
-  /// An empty file, whose time identifies the snapshot that follows as the final one.
-  private var stopRecordPath: String { node.inDataDirectory("holdfast-stopping-\(node.port)") }
-
-  /// If this fails, the next start is treated like one after a crash.
-  func recordStop() {
-    forgetStop()
-    let descriptor = open(stopRecordPath, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    if descriptor >= 0 { close(descriptor) }
-  }
-
-  func forgetStop() { unlink(stopRecordPath) }
 
   private static func status(of path: String) -> stat? {
     var status = stat()
     return stat(path, &status) == 0 ? status : nil
   }
 
-  private static func modified(_ path: String) -> Int64? {
+  static func modified(_ path: String) -> Int64? {
     status(of: path).map {
       Int64(UInt32(clamping: $0.st_mtim.tv_sec)) * 1000 + Int64($0.st_mtim.tv_nsec) / 1_000_000
     }
   }
 
   /// Does not call `body` if the file is empty or cannot be read.
-  private static func withBytes(of path: String, _ body: (UnsafeRawBufferPointer) -> Void) {
+  static func withBytes(of path: String, _ body: (UnsafeRawBufferPointer) -> Void) {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
     guard descriptor >= 0 else { return }
     defer { close(descriptor) }

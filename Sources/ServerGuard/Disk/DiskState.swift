@@ -17,6 +17,14 @@ struct DiskState: Equatable, Sendable {
     case complete
   }
 
+  /// Why the node cannot start with its files. The raw values are part of the ``Beacon``'s reply.
+  enum Defect: String {
+    /// Redis fails to load the files, but they still show how new their data is.
+    case cannotLoad = "cannot-load"
+    /// Data is missing or hidden, so the files cannot be compared either.
+    case cannotRead = "cannot-read"
+  }
+
   struct Position: Equatable, Sendable {
     let replicationID: String
     let offset: UInt64
@@ -31,6 +39,7 @@ struct DiskState: Equatable, Sendable {
   /// When the data last changed, in milliseconds since 1970 on this host's clock.
   var modified: Int64 = 0
   var history: WriteHistory?
+  var defect: Defect?
 
   var hasData: Bool { content != .unused && content != .empty }
   /// Whether the disk lacks at most an unsynced tail of what the node had.

@@ -8,6 +8,11 @@ struct Snapshot {
   private static let auxiliaryField: UInt8 = 0xFA
   private static let expiry: UInt8 = 0xFC
   private static let clockMarginMilliseconds: Int64 = 60_000
+  private static let end: UInt8 = 0xFF
+  /// For the reflected CRC-64 with Jones' polynomial (`crc64.c`).
+  private static let checksumTable: [UInt64] = (0..<256).map { byte in
+    (0..<8).reduce(UInt64(byte)) { sum, _ in sum >> 1 ^ (sum & 1) * 0x95AC_9329_AC4B_C9B5 }
+  }
 
   private let bytes: UnsafeRawBufferPointer
   private var fields: [String: String] = [:]
@@ -33,6 +38,21 @@ struct Snapshot {
     return DiskState.Position(replicationID: id, offset: offset)
   }
 
+  /// Whether the file ends with its checksum, which is zero with `rdbchecksum no`.
+  var isIntact: Bool {
+    let count = bytes.count - 8
+    guard count > Self.signatureBytes, bytes[count - 1] == Self.end else { return false }
+    let stored = UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: count, as: UInt64.self))
+    guard stored != 0 else { return true }
+    let table = Self.checksumTable
+    var (sum, index) = (UInt64(0), 0)
+    while index < count {
+      sum = table[Int(UInt8(truncatingIfNeeded: sum) ^ bytes[index])] ^ sum >> 8
+      index += 1
+    }
+    return sum == stored
+  }
+
   /// The latest time mark of any stamp key. An app's value could look like such a key, so times
   /// well after the save are ignored.
   var timeMark: Int64? {
@@ -52,9 +72,9 @@ struct Snapshot {
 
   /// The name follows the expiry, up to six bytes for the eviction policy, the type and its length.
   private func timeMark(ofKeyAt index: Int, notAfter limit: Int64) -> Int64? {
-    guard index >= 17, StampKey.matches(bytes[index...].prefix(Int(bytes[index - 1]))) else {
-      return nil
-    }
+    guard index >= 17 else { return nil }
+    let key = UnsafeRawBufferPointer(rebasing: bytes[index...].prefix(Int(bytes[index - 1])))
+    guard StampKey.matches(bytes: key) else { return nil }
     for distance in [11, 13, 14, 17] where bytes[index - distance] == Self.expiry {
       let expiry = bytes.loadUnaligned(fromByteOffset: index - distance + 1, as: Int64.self)
       let mark = Int64(littleEndian: expiry) &- StampKey.lifetimeMilliseconds

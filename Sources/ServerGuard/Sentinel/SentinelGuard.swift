@@ -19,14 +19,16 @@ struct SentinelGuard: GuardedTopology {
     let own = listed.filter(file.isOwn)
     let configured = listed.first(where: file.follows) ?? file.master
     let others = (listed + [configured].compactMap { $0 }).filter { !own.contains($0) }
-    let peers = await nodes.peers(others, markAt: location)
+    let peers = survey.excludingForeign(
+      await nodes.peers(others, markAt: location), masterName: masterName)
     // A failover may have begun while a dead host delayed the answers.
     let latest = await update(survey)
     guard latest.master == survey.master else { return .decided(.wait(.failoverInProgress)) }
     return SentinelStart(
       survey: latest.master == nil ? survey : latest, peers: peers, disk: disk, ownAddresses: own,
       configuredMaster: configured, ports: file.ports.map(\.number), wasGuarded: file.wasGuarded,
-      isPromotable: file["replica-priority"] != "0"
+      isPromotable: file["replica-priority"] != "0",
+      listings: survey.listings(of: own, masterName: masterName)
     ).situation
   }
 

@@ -17,6 +17,8 @@ struct SentinelStart {
   var wasGuarded = true
   /// A sentinel that has restarted does not know the priority of a stopped node.
   var isPromotable = true
+  /// For this node's ``Beacon``.
+  var listings: [String] = []
 
   var situation: StartSituation {
     let configured = configuredMaster.flatMap { peers[$0] }
@@ -105,6 +107,7 @@ struct SentinelStart {
         replicas.filter { $0.priority == 0 }.map(\.address) + (isPromotable ? [] : [own])),
       hasHiddenReplicas: survey.polls.contains { $0.unannouncedCount > 0 },
       isMasterMarkedDown: records.contains { $0.flags.contains(.objectivelyDown) },
-      isFailingOver: survey.isFailingOver, masterSilence: silence.map { .milliseconds($0) })
+      isFailingOver: survey.isFailingOver, masterSilence: silence.map { .milliseconds($0) },
+      listings: listings)
   }
 }

@@ -43,6 +43,22 @@ struct SentinelSurvey {
 
   var nodes: [NodeAddress] { (replicas + polls.compactMap(\.master)).distinct }
 
+  /// Says which sentinels list a node under which addresses. Two guards of one group share a
+  /// sentinel, because each needs a majority.
+  func listings(of addresses: [NodeAddress], masterName: String) -> [String] {
+    polls.flatMap { poll in addresses.map { "\(poll.id) \(masterName) \($0)" } }
+  }
+
+  /// Counts the guards of other deployments as silent.
+  func excludingForeign(_ peers: [NodeAddress: Peer], masterName: String) -> [NodeAddress: Peer] {
+    peers.reduce(into: peers) { peers, peer in
+      guard let beacon = peer.value.beacon else { return }
+      let expected = listings(of: [peer.key], masterName: masterName)
+      let isListed = beacon.listings.isEmpty || beacon.listings.contains(where: expected.contains)
+      if !isListed || !beacon.clusterNodes.isEmpty { peers[peer.key] = .foreignGuard(at: peer.key) }
+    }
+  }
+
   /// Whether sentinels are running, but the guard's login or master name does not work with any.
   var isMisconfigured: Bool {
     polls.isEmpty

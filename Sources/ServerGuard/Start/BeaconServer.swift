@@ -20,7 +20,7 @@ final class BeaconServer {
     for (port, usesTLS) in node.ports {
       for (host, isOptional) in node.boundHosts {
         do {
-          let address = try SocketAddress.makeAddressResolvingHost(host, port: port)
+          let address = try NodeFile.address(of: host, port: port)
           guard !bound.contains(address) else { continue }
           try await listen(on: address, tls: usesTLS ? Self.context(for: node) : nil)
           bound.insert(address)

@@ -32,8 +32,18 @@ struct MasterlessShard {
   var masterSilence: Duration?
   /// For this node's ``Beacon``.
   var clusterNodes = ""
+  var listings: [String] = []
 
-  var silent: [NodeAddress] { nodes { $0.silence != nil } }
+  /// The nodes that do not answer, or that yield.
+  var silent: [NodeAddress] { nodes(where: \.isMissing) }
+  var promotable: [NodeAddress] { nodes { _ in true }.filter { !unpromotable.contains($0) } }
+  private var isMasterYielding: Bool { peers[master]?.isYielding == true }
+  /// These nodes are only slow, so the wait for them has no limit.
+  private var reading: [NodeAddress] { nodes { $0.beacon?.stage == .reading } }
+
+  func beacon(_ disk: DiskState, _ stage: Beacon.Stage) -> Beacon {
+    Beacon(disk: disk, stage: stage, clusterNodes: clusterNodes, listings: listings)
+  }
 
   /// Whether the guard may serve its ``Beacon``. Daemons start a fast failover to a replica that
   /// has stayed up only while the stopped nodes refuse connections.
@@ -87,13 +97,13 @@ struct MasterlessShard {
   }
 
   /// A replica has nothing to protect, cannot be elected, or has a master that is running.
-  private func startsWithoutComparison(_ disk: DiskState) -> Bool {
+  func startsWithoutComparison(_ disk: DiskState) -> Bool {
     own != master
       && (disk.content == .unused || unpromotable.contains(own)
         || peers[master]?.isUnreadable == true)
   }
 
-  private var haveAllReplicasStayedUp: Bool {
+  var haveAllReplicasStayedUp: Bool {
     peers.count > 1 && peers.values.allSatisfy { $0.report?.hasBeenLinked == true }
   }
 
@@ -105,7 +115,9 @@ struct MasterlessShard {
 
   /// Each acknowledged write is on two nodes, so the others have it if only one is missing.
   private func hasQuorum(_ disk: DiskState) -> Bool {
-    let missing = nodes { $0.silence != nil || $0.disk?.hasData == false }
+    // A single replica may lack writes that its damaged master still has.
+    if promotable == [master], peers[master]?.beacon?.disk.defect == .cannotRead { return false }
+    let missing = nodes { $0.isMissing || $0.disk?.hasData == false }
     return missing.count { !unpromotable.contains($0) } + (disk.hasData ? 0 : 1) <= 1
   }
 
@@ -128,7 +140,7 @@ struct MasterlessShard {
   }
 
   /// Returns the replica to promote, if the servers will not do that soon.
-  private func promotion(among ahead: [NodeAddress], _ disk: DiskState, _ timer: SilenceTimer)
+  func promotion(among ahead: [NodeAddress], _ disk: DiskState, _ timer: SilenceTimer)
     -> NodeAddress?
   {
     // One guard acts: the master's, or else the first of those that wait.
@@ -136,8 +148,9 @@ struct MasterlessShard {
     // Without a vote, a silent master may still be running. Time marks show that its writes need
     // a replica, so that it acknowledges none.
     let mayReplaceSilent = isMasterMarkedDown && (isMasterConfirmed || disk.history != nil)
+    let mayReplaceMaster = mayReplaceSilent || isMasterYielding
     let isResponsible =
-      waiting.contains(master) ? own == master : own == waiting.first && mayReplaceSilent
+      waiting.contains(master) ? own == master : own == waiting.first && mayReplaceMaster
     let reports = ahead.compactMap { peers[$0]?.report }
     let highest = reports.map(\.identity.offset).max()
     let best = ahead.first {
@@ -151,7 +164,7 @@ struct MasterlessShard {
     let hasElectionFailed =
       timer.exceedsGap && reports.allSatisfy { $0.linkDownTime >= electionTime }
     let hasWaitedForOthers = silent.isEmpty || timer.hasExpired && hasQuorum(disk)
-    return hasElectionFailed && hasWaitedForOthers ? best : nil
+    return hasElectionFailed && hasWaitedForOthers && reading.isEmpty ? best : nil
   }
 
   private func verdictForMaster(
@@ -159,6 +172,8 @@ struct MasterlessShard {
   ) -> StartVerdict {
     if isFailingOver { return .wait(.failoverInProgress) }
     if let node = nodes(where: \.isUnreadable).first { return wait(for: node, isLimited: false) }
+    // After a failure, the others need time to answer before this node knows whether to yield.
+    if disk.defect != nil, !timer.exceedsGap { return .wait(.comparing) }
     let hasStoppedCleanly = disk.content == .complete
     let hiddenReplicaMayBeAhead =
       hasHiddenReplicas && !hasStoppedCleanly && (!disk.isRecent || timer.elapsed < electionTime)
@@ -171,6 +186,7 @@ struct MasterlessShard {
     let outdatedReplicaCouldBeElected = disk.hasData && !electable.isEmpty
     // One missed answer does not make a replica silent.
     if outdatedReplicaCouldBeElected, silent.isEmpty || timer.elapsed > .zero { return start }
+    if let node = reading.first { return .wait(.reading(node)) }
     if let newest = newest(
       of: peers.compactMapValues(\.disk).filter { $1.order(to: disk) == .newer })
     {
@@ -201,6 +217,7 @@ struct MasterlessShard {
       if isFailingOver { return .wait(.failoverInProgress) }
       return disk.hasData ? .follow(master) : .wait(.masterStarting(master))
     }
+    if let node = reading.first { return .wait(.reading(node)) }
     let isNewerThanCurrentMaster = masterDisk?.isRecent == true && isMasterConfirmed
     let needsMoreNodes = !hasQuorum(disk) && !isNewerThanCurrentMaster
     if needsMoreNodes, let node = silent.first { return wait(for: node, isLimited: false) }
@@ -218,11 +235,12 @@ struct MasterlessShard {
     if let node = silent.first, !timer.hasExpired {
       return wait(for: node, isLimited: timer.limit != nil)
     }
-    let isMasterStopped = masterDisk != nil || isMasterMarkedDown
+    let isMasterStopped = masterDisk != nil || isMasterYielding || isMasterMarkedDown
     guard isMasterStopped else { return .wait(.masterReachableByOthers(master)) }
     guard timer.exceedsGap else { return .wait(.comparing) }
     // A single replica was compared with no other node, so a returning master outranks it.
-    return nodes { $0.disk != nil }.isEmpty ? .follow(master) : .startAsSuccessor(of: master)
+    let hasPromoter = !nodes { $0.disk != nil }.isEmpty || isMasterYielding
+    return hasPromoter ? .startAsSuccessor(of: master) : .follow(master)
   }
 
   private func newest(of disks: [NodeAddress: DiskState]) -> NodeAddress? {
@@ -237,6 +255,7 @@ struct MasterlessShard {
 
   private func wait(for node: NodeAddress, isLimited: Bool) -> StartVerdict {
     let role = node == master ? "master" : "replica"
-    return .wait(.silent("\(role) \(peers[node]?.silence ?? "\(node)")", isLimited: isLimited))
+    let text = peers[node]?.silence ?? "\(node) cannot load its data files"
+    return .wait(.silent("\(role) \(text)", isLimited: isLimited))
   }
 }

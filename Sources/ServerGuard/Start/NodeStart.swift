@@ -6,13 +6,20 @@ import Wording
 
 /// One run of `guard start`: it collects the facts for each ``StartVerdict``, and carries it out.
 final class NodeStart {
+  /// How long a node without its cluster state waits for any other node to answer.
+  private static let clusterTime = Duration.seconds(60)
+
   private let nodeGuard: NodeGuard
   private let node: NodeFile
   private let began = ContinuousClock.now
   private let server = BeaconServer()
   private var timer: SilenceTimer
   /// The history is read only if it is needed, and again if an operator replaces the files.
-  private var lastRead: (of: DiskState, history: WriteHistory?, location: MarkLocation?)?
+  private var lastRead:
+    (of: DiskState, fingerprint: Int64, contents: DataFiles.Contents, result: DiskState)?
+  private let failedStarts: StartRecord?
+  private var isListening = false
+  private var isYielding = false
   /// The stopped master of a waiting replica, which the override makes its successor.
   private var awaitedMaster: NodeAddress?
   private var newestPeer: MasterlessShard.NewestPeer?
@@ -22,14 +29,17 @@ final class NodeStart {
   init(_ nodeGuard: NodeGuard, silenceLimit: Duration?) {
     (self.nodeGuard, node) = (nodeGuard, nodeGuard.node)
     timer = SilenceTimer(limit: silenceLimit)
+    failedStarts = DataFiles(of: nodeGuard.node).failedStarts
   }
 
   private var overridePath: String { node.inDataDirectory(NodeGuard.overrideName) }
 
   /// Helps the operator to choose the node with the newest data.
   var advice: String {
-    let disk = DataFiles(of: node).state
-    let last = ClockTime(milliseconds: lastRead?.history?.last ?? disk.modified, isUTC: true)
+    let files = DataFiles(of: node)
+    if let damage = lastRead?.contents.damage { return "\(damage.text). \(files.repair)" }
+    let disk = files.state
+    let last = ClockTime(milliseconds: lastRead?.result.history?.last ?? disk.modified, isUTC: true)
     let date = "\(last.day) \(last.time.prefix { $0 != "." }) \(last.zone)"
     return (disk.hasData ? "This node's last write is from \(date). " : "This node has no data. ")
       + "To start anyway, which can lose writes, create \(overridePath)."
@@ -61,29 +71,73 @@ final class NodeStart {
   private func attempt(_ topology: any GuardedTopology, _ files: DataFiles) async throws -> Attempt
   {
     var disk = files.state
-    let situation = try await topology.situation(disk, markAt: lastRead?.location)
-    timer.observe(situation, at: began.duration(to: .now))
+    if let problem = files.node.lostClusterState(despite: disk) { warn(problem) }
+    let situation = try await topology.situation(disk, markAt: lastRead?.contents.location)
+    let elapsed = began.duration(to: .now)
+    timer.observe(situation, at: elapsed)
     awaitedMaster = nil
     switch situation {
+    case .decided(.wait(.clusterStateLost(isLimited: true)), _) where elapsed > Self.clusterTime:
+      return try await perform(.startUnchanged, topology, files, master: nil)
     case .decided(let verdict, let master):
+      // The operator needs the diagnosis even if no other node depends on this one.
+      if failures(of: files) != nil, lastRead == nil { _ = read(files, disk) }
       return try await perform(verdict, topology, files, master: master)
     case .masterless(var shard):
       if let newestPeer { shard.expect(successor: newestPeer.address) }
       if shard.own != shard.master { awaitedMaster = shard.master }
-      guard let lastRead, lastRead.of == disk else {
-        let (history, location) = disk.hasData ? files.readHistory() : (nil, nil)
-        self.lastRead = (disk, history, location)
-        newestPeer = nil
+      guard let lastRead, lastRead.of == disk, lastRead.fingerprint == files.fingerprint else {
+        await announce(disk, .reading, in: shard, files)
+        disk = read(files, disk)
+        (newestPeer, isYielding) = (nil, disk.defect == .cannotRead)
+        await announce(disk, isYielding ? .yielding : .ready, in: shard, files)
         return .again
       }
-      disk.history = lastRead.history
-      if shard.mayListen(after: began.duration(to: .now)) {
-        let beacon = Beacon(disk: disk, clusterNodes: shard.clusterNodes)
-        do { try await server.serve(beacon, for: files.node) } catch { warn("\(error)") }
-      }
-      let verdict = shard.verdict(disk, timer, now: HostClock.wallMilliseconds)
+      disk = lastRead.result
+      isYielding = shard.mustYield(disk, timer, hasYielded: isYielding)
+      await announce(disk, isYielding ? .yielding : .ready, in: shard, files)
+      let verdict =
+        isYielding
+        ? shard.verdictWhileYielding(disk, timer)
+        : shard.verdict(disk, timer, now: HostClock.wallMilliseconds)
       newestPeer = shard.newestPeer(after: verdict, previous: newestPeer)
       return try await perform(verdict, topology, files, master: nil)
+    }
+  }
+
+  /// A repair gives the node a new chance.
+  private func failures(of files: DataFiles) -> StartRecord? {
+    failedStarts?.fingerprint == files.fingerprint ? failedStarts : nil
+  }
+
+  /// Returns the disk with its history and its defect, and logs the latter.
+  private func read(_ files: DataFiles, _ disk: DiskState) -> DiskState {
+    let (fingerprint, failures) = (files.fingerprint, failures(of: files))
+    let isNeeded = disk.content != .unused || failures != nil
+    let contents = isNeeded ? files.read(verifiesSnapshots: failures != nil) : DataFiles.Contents()
+    var result = disk
+    if disk.hasData { result.history = contents.history }
+    if let damage = contents.damage {
+      result.defect = damage.defect
+      warn("Redis cannot load its data: \(damage.text). \(files.repair)")
+    } else if let failures, failures.isPersistent {
+      result.defect = .cannotLoad
+      warn(
+        "The last \(failures.count) starts of Redis failed. Look for the cause in Redis' log, and "
+          + "for a lack of memory in the kernel's. Redis loads \(files.paths.joined(separator: ", ")). "
+          + "If a file is damaged, repair the node as follows. \(files.repair)")
+    }
+    lastRead = (disk, fingerprint, contents, result)
+    return result
+  }
+
+  private func announce(
+    _ disk: DiskState, _ stage: Beacon.Stage, in shard: MasterlessShard, _ files: DataFiles
+  ) async {
+    isListening = isListening || shard.mayListen(after: began.duration(to: .now))
+    guard isListening else { return }
+    do { try await server.serve(shard.beacon(disk, stage), for: files.node) } catch {
+      warn("\(error)")
     }
   }
 
@@ -156,7 +210,7 @@ final class NodeStart {
   }
 
   private func finish(_ message: String, _ files: DataFiles, isSuccessor: Bool = false) -> Attempt {
-    files.forgetStop()
+    files.recordStart(after: failures(of: files))
     do {
       try files.node.mark(at: UInt32(clamping: time(nil)), isSuccessor: isSuccessor)
     } catch {

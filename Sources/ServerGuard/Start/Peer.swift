@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// Another node, as a starting node's guard sees it.
 enum Peer: Sendable {
@@ -9,9 +10,18 @@ enum Peer: Sendable {
   case unreadable(String)
   case silent(String)
 
+  /// Another deployment's guard says nothing about the node that is expected at its address.
+  static func foreignGuard(at address: NodeAddress) -> Self {
+    .silent("\(address) does not answer (a guard of another deployment has that address)")
+  }
+
   var report: NodeReport? { if case .running(let report) = self { report } else { nil } }
   var beacon: Beacon? { if case .waiting(let beacon) = self { beacon } else { nil } }
-  var disk: DiskState? { beacon?.disk }
+  /// The data of a waiting node that takes part in the comparison.
+  var disk: DiskState? { beacon?.stage == .ready ? beacon?.disk : nil }
+  var isYielding: Bool { beacon?.stage == .yielding }
+  /// Whether the shard has to do without this node's data.
+  var isMissing: Bool { silence != nil || isYielding }
   var isUnreadable: Bool { if case .unreadable = self { true } else { false } }
 
   var silence: String? {

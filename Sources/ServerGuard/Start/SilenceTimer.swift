@@ -10,10 +10,12 @@ struct SilenceTimer {
   let limit: Duration?
   private(set) var elapsed = Duration.zero
   private var current: (silent: [NodeAddress], isConfirmed: Bool, since: Duration)?
+  /// The only missing node has said that it will not start.
+  private var isWaitFutile = false
 
   init(limit: Duration?) { self.limit = limit }
 
-  var hasExpired: Bool { exceedsGap && limit.map { elapsed >= $0 } == true }
+  var hasExpired: Bool { exceedsGap && limit.map { elapsed >= $0 || isWaitFutile } == true }
   var exceedsGap: Bool { elapsed >= Self.gap }
 
   mutating func observe(_ situation: StartSituation, at now: Duration) {
@@ -24,6 +26,7 @@ struct SilenceTimer {
     {
       current = (shard.silent, shard.isMasterConfirmed, now)
     }
+    isWaitFutile = shard.silent.count == 1 && shard.peers.values.contains(where: \.isYielding)
     elapsed = now - (current?.since ?? now)
   }
 }

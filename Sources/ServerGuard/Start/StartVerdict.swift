@@ -29,6 +29,10 @@ enum WaitReason: Equatable, CustomStringConvertible {
   case replicaMayBeAhead(NodeAddress)
   case newerDisk(NodeAddress)
   case comparing
+  case reading(NodeAddress)
+  case yielding
+  /// The node would start under a new ID. The wait is limited while no other node answers.
+  case clusterStateLost(isLimited: Bool)
   case incomparable(NodeAddress)
   /// The text names the node and its failure.
   case silent(String, isLimited: Bool)
@@ -51,6 +55,11 @@ enum WaitReason: Equatable, CustomStringConvertible {
       "replica \(replica) may have newer data, and no failover has replaced the master yet"
     case .newerDisk(let node): "\(node) has the newest data, so it starts first"
     case .comparing: "the other guards are comparing their data with this node's"
+    case .reading(let node): "the guard of \(node) is still reading its data files"
+    case .yielding: "this node cannot load its data, so another node must become the master first"
+    case .clusterStateLost(let isLimited):
+      "this node has lost its cluster state, and its shard may need a new master first; this wait "
+        + "has \(isLimited ? "a" : "no") time limit"
     case .incomparable(let node):
       "the master does not answer, and the data files do not show whether \(node) is newer"
     case .silent(let node, let isLimited):

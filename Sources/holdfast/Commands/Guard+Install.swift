@@ -86,10 +86,11 @@ extension Guard {
           _ in
         }
         problems = await node.check(command, isOffline: offline)
+        for note in node.notes { put(clean(note) + "\n") }
       } catch {
         problems = ["\(error)"]
       }
-      guard !problems.isEmpty else { return put("Found no problem.\n") }
+      guard !problems.isEmpty else { return put(NodeGuard.successMessage + "\n") }
       for problem in problems { put(cleanLines(problem) + "\n") }
       throw ExitCode.failure
     }

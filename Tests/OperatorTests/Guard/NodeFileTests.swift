@@ -41,6 +41,13 @@ import Testing
     #expect(try !isEmpty(snapshots + "save ''"))
   }
 
+  @Test func splitsAQuotedListAsRedisDoes() throws {
+    let node = try file("bind \"10.0.0.1 -::1\"\nslaveof '10.0.0.2 7000'\nsave '\"\"'\ndir 'a b'")
+    #expect(node.boundHosts.map(\.host) == ["10.0.0.1", "::1"] && !node.savesSnapshots)
+    #expect(node.master == NodeAddress(host: "10.0.0.2", port: 7000))
+    #expect(node.inDataDirectory("c") == "./a b/c")
+  }
+
   @Test func rejectsACycleAndASentinelsFile() {
     #expect(throws: GuardError.self) { try self.file("include \(self.path)") }
     #expect(throws: GuardError.self) { try self.file("sentinel monitor m 10.0.0.1 6379 2") }

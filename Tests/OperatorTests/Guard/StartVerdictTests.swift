@@ -161,6 +161,44 @@ import Testing
     #expect(!isWait(verdict(.masterless(shard(own: 0, [1: behind, 2: .silent("")])), disk)))
   }
 
+  @Test func anotherGroupsGuardIsSilent() {
+    func survey(_ ids: String...) -> SentinelSurvey {
+      var answers = Answers<SentinelPoll>()
+      for (address, id) in zip(nodes, ids) {
+        answers.values[address] = SentinelPoll(
+          address: address, id: id, record: MasterRecord(configEpoch: 0), master: nodes[0])
+      }
+      return SentinelSurvey(answers)
+    }
+    func isPeer(_ listings: [String], clusterNodes: String = "") -> Bool {
+      let peer = Peer.waiting(Beacon(disk: log, clusterNodes: clusterNodes, listings: listings))
+      return survey("a", "b").excludingForeign([nodes[1]: peer], masterName: "m")[nodes[1]]?.disk
+        != nil
+    }
+    #expect(isPeer([]) && isPeer(survey("b", "c").listings(of: [nodes[1]], masterName: "m")))
+    #expect(!isPeer(survey("c", "d").listings(of: [nodes[1]], masterName: "m")))
+    #expect(!isPeer(survey("a", "b").listings(of: [nodes[1]], masterName: "other")))
+    #expect(!isPeer(survey("a", "b").listings(of: [nodes[2]], masterName: "m")))
+    #expect(!isPeer([], clusterNodes: "a line"))
+  }
+
+  @Test func aGuardWithoutTheNodesIDIsSilentOnACluster() throws {
+    let later = DiskState(content: .log, history: WriteHistory(marks: [2], lastRegistration: 2))
+    let own = DiskState(content: .log, history: WriteHistory(marks: [1], lastRegistration: 1))
+    let tables = [3: table(of: 3), 4: table(of: 4)]
+    let verdict = try cluster(own: 0, tables, [1: .waiting(Beacon(disk: later))], own)
+    #expect(verdict == .startAsMaster(despite: [nodes[1], nodes[2]]))
+  }
+
+  @Test func aMasterWithoutItsClusterStateWaitsForItsReplacement() {
+    func verdict(_ tables: ClusterNodeTable...) -> StartVerdict {
+      ClusterStart.verdictWithoutState(tables) { $0 == nodes[0] }
+    }
+    #expect(verdict() == .wait(.clusterStateLost(isLimited: true)))
+    #expect(verdict(table(of: 3)) == .wait(.clusterStateLost(isLimited: false)))
+    #expect(verdict(table(of: 3, master: 1)) == .startUnchanged)
+  }
+
   /// Nodes 3 and 4 are the other masters.
   private func table(of reporter: Int, master: Int = 0) -> ClusterNodeTable {
     ClusterNodeTable(
@@ -177,10 +215,14 @@ import Testing
   }
 
   private func cluster(
-    own: Int, _ tables: [Int: ClusterNodeTable], _ peers: [Int: Peer], _ disk: DiskState
+    own: Int, _ tables: [Int: ClusterNodeTable], _ peers: [Int: Peer], _ disk: DiskState,
+    waiting: [Int] = []
   ) throws -> StartVerdict {
     let running = Dictionary(uniqueKeysWithValues: tables.map { (nodes[$0], $1) })
-    let start = try #require(ClusterStart(saved: table(of: own), running: running))
+    let start = try #require(
+      ClusterStart(
+        saved: table(of: own), running: running,
+        waiting: Dictionary(uniqueKeysWithValues: waiting.map { (nodes[$0], table(of: $0)) })))
     let all = Dictionary(
       uniqueKeysWithValues: (0..<3).map { (nodes[$0], peers[$0] ?? .silent("")) })
     return verdict(start.situation(all, timeout: .seconds(4)), disk)
@@ -271,7 +313,7 @@ import Testing
     let (peers, later) = (
       [2: Peer.waiting(Beacon(disk: log))], DiskState(content: .log, modified: 1)
     )
-    #expect(try cluster(own: 1, [:], peers, later) == .wait(.incomparable(nodes[2])))
+    #expect(try cluster(own: 1, [:], peers, later, waiting: [2]) == .wait(.incomparable(nodes[2])))
     let situation = sentinel(own: 1, peers, flags: .objectivelyDown)
     #expect(verdict(situation, later) == .startAsSuccessor(of: nodes[0]))
   }

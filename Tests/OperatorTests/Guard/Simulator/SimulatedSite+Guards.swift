@@ -13,7 +13,7 @@ extension SimulatedSite {
       switch nodes[node].guardian {
       case .absent: .startUnchanged
       case .released: releasedVerdict(for: node)
-      case .current: currentVerdict(for: node)
+      case .trusting, .current: currentVerdict(for: node)
       }
     switch verdict {
     case nil: return
@@ -25,7 +25,9 @@ extension SimulatedSite {
     case .follow(let master): launch(node, following: master.port - 1)
     case .startAsSuccessor(let master): launch(node, following: master.port - 1, isSuccessor: true)
     }
-    if nodes[node].guardian == .current { kept.formUnion(nodes[node].log) }
+    if nodes[node].guardian != .absent, nodes[node].guardian != .released {
+      kept.formUnion(nodes[node].log)
+    }
   }
 
   private mutating func currentVerdict(for node: Int) -> StartVerdict {
@@ -40,7 +42,13 @@ extension SimulatedSite {
       if shard.mayListen(after: .seconds(now - nodes[node].since)) {
         nodes[node].isListening = true
       }
-      return shard.verdict(disk(of: node), nodes[node].timer, now: Int64(now) * 1000)
+      guard now - nodes[node].since >= nodes[node].readSeconds else { return .wait(.comparing) }
+      let (disk, timer) = (disk(of: node), nodes[node].timer)
+      let isYielding = shard.mustYield(disk, timer, hasYielded: nodes[node].stage == .yielding)
+      nodes[node].stage = isYielding ? .yielding : .ready
+      return isYielding
+        ? shard.verdictWhileYielding(disk, timer)
+        : shard.verdict(disk, timer, now: Int64(now) * 1000)
     }
   }
 
@@ -87,7 +95,8 @@ extension SimulatedSite {
   }
 
   private func disk(of index: Int) -> DiskState {
-    let node = nodes[index]
+    var node = nodes[index]
+    if node.loadFault == .damagedMiddle { node.log.removeLast(node.log.count / 2) }
     guard let last = node.log.last else { return DiskState(content: .empty) }
     var disk = DiskState(content: node.hasSaved ? .complete : .log, modified: last.mark)
     if node.hasSaved, let stream = node.stream {
@@ -96,7 +105,20 @@ extension SimulatedSite {
     disk.history = WriteHistory(
       marks: node.log.map { $0.mark },
       lastRegistration: node.log.last { $0.isRegistration }?.mark ?? 0, laterWriteCount: 0)
+    guard node.guardian == .current else { return disk }
+    if node.loadFault == .damagedMiddle {
+      (disk.history, disk.defect) = (nil, .cannotRead)
+    } else if node.loadFault == .damagedTail || node.failedStarts?.isPersistent == true {
+      disk.defect = .cannotLoad
+    }
     return disk
+  }
+
+  /// Version 1.2 neither sends nor understands the other stages.
+  private func isHeard(_ node: Int, by listener: Int) -> Bool {
+    nodes[node].isListening
+      && (nodes[node].stage == .ready
+        || [node, listener].allSatisfy { nodes[$0].guardian == .current })
   }
 
   private func peers(of node: Int) -> [NodeAddress: Peer] {
@@ -104,8 +126,9 @@ extension SimulatedSite {
     for other in nodes.indices where other != node {
       peers[Self.address(other)] =
         switch reaches(node, other) ? nodes[other].phase : .off {
-        case .running: .running(report(of: other))
-        case .waiting where nodes[other].isListening: .waiting(Beacon(disk: disk(of: other)))
+        case .loading, .running: .running(report(of: other))
+        case .waiting where isHeard(other, by: node):
+          .waiting(Beacon(disk: disk(of: other), stage: nodes[other].stage))
         case .waiting, .off: .silent("\(other) is silent")
         }
     }
@@ -114,17 +137,20 @@ extension SimulatedSite {
 
   private func report(of index: Int) -> NodeReport {
     let node = nodes[index]
+    let isLoading = node.phase == .loading
+    let claimsMasterRole = node.view.master == index || isCluster && isLoading
     var identity = NodeIdentity(
-      role: isMaster(index) ? "master" : "slave", runID: "", offset: offset(of: index),
+      role: claimsMasterRole ? "master" : "slave", runID: "", offset: offset(of: index),
       replicationID: node.contact == nil ? "" : "\(node.stream ?? -1)",
-      master: isMaster(index) ? nil : Self.address(node.view.master))
+      master: claimsMasterRole ? nil : Self.address(node.view.master))
     identity.uptimeMilliseconds = Int64(now - node.since) * 1000
     let silence = Duration.seconds(now - (node.contact ?? node.since))
     let isSuccessor = node.isSuccessor && node.contact == nil
     return NodeReport(
       identity: identity, hasReplicated: node.stream != nil, hasBeenLinked: node.contact != nil,
       linkDownTime: silence, timeSinceContact: node.contact != nil || isSuccessor ? silence : nil,
-      hasData: !node.log.isEmpty, isSuccessor: isSuccessor, timeMark: node.log.last?.mark)
+      isLoading: isLoading, hasData: !node.log.isEmpty, isSuccessor: isSuccessor,
+      timeMark: isLoading ? nil : node.log.last?.mark)
   }
 
   private func sentinels(seenBy node: Int) -> SentinelSurvey {

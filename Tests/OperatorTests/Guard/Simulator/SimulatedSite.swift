@@ -6,8 +6,25 @@ import Failover
 /// One shard on three hosts, with an app that writes in every step. Each host also has a voter: a
 /// sentinel, or a master of another shard. The servers are modeled, and the guards' verdicts real.
 struct SimulatedSite {
-  enum Guard { case absent, released, current }
-  enum Phase { case off, waiting, running }
+  enum Guard {
+    case absent
+    /// Version 1.1.
+    case released
+    /// Version 1.2, which is silent while it reads, and assumes that every node can load its data.
+    case trusting
+    case current
+  }
+
+  enum Phase { case off, waiting, loading, running }
+
+  /// Why every start of a node fails.
+  enum LoadFault: CaseIterable {
+    case damagedTail
+    /// The guard can read only the first half of the writes.
+    case damagedMiddle
+    /// The files look intact, as when memory runs out.
+    case invisible
+  }
 
   enum Event: Equatable {
     case shutDown(Int), boot(Int)
@@ -50,6 +67,16 @@ struct SimulatedSite {
     var syncSteps = 0
     var timer = SilenceTimer(limit: .seconds(25))
     var reason: WaitReason?
+    var loadFault: LoadFault?
+    var loadSeconds = 0
+    /// How long its guard needs to read the files.
+    var readSeconds = 0
+    /// How many more times systemd restarts the node after a failure.
+    var restartsLeft = Int.max
+    var stage = Beacon.Stage.reading
+    var lastStart: StartRecord?
+    var failedStarts: StartRecord?
+    var bootedAt = 0
   }
 
   static let stepSeconds = 3
@@ -119,6 +146,7 @@ struct SimulatedSite {
       }
     case .boot(let host) where !isOn[host]:
       (isOn[host], missedSince[host]) = (true, nil)
+      if nodes.indices.contains(host) { nodes[host].bootedAt = now }
       begin(host)
     case .restart(let host) where isOn[host], .crash(let host) where isOn[host]:
       stop(host, isClean: event == .restart(host))
@@ -152,7 +180,20 @@ struct SimulatedSite {
   private mutating func begin(_ node: Int) {
     guard nodes.indices.contains(node) else { return }
     (nodes[node].phase, nodes[node].since, nodes[node].isListening) = (.waiting, now, false)
-    nodes[node].timer = Node().timer
+    (nodes[node].timer, nodes[node].stage) = (
+      SilenceTimer(limit: nodes[node].timer.limit), .reading
+    )
+    nodes[node].failedStarts = nodes[node].lastStart?.failures(
+      at: Int64(now) * 1000, fingerprint: Int64(nodes[node].log.count),
+      bootedAt: Int64(nodes[node].bootedAt) * 1000)
+  }
+
+  private mutating func finishLoading(_ node: Int) {
+    guard now - nodes[node].since >= nodes[node].loadSeconds else { return }
+    guard nodes[node].loadFault != nil else { return nodes[node].phase = .running }
+    guard nodes[node].restartsLeft > 0 else { return nodes[node].phase = .off }
+    nodes[node].restartsLeft -= 1
+    begin(node)
   }
 
   mutating func launch(_ node: Int, following master: Int? = nil, isSuccessor: Bool = false) {
@@ -161,6 +202,10 @@ struct SimulatedSite {
     (nodes[node].isSuccessor, nodes[node].syncSteps, nodes[node].reason) = (isSuccessor, 0, nil)
     lastNumber += 1
     nodes[node].stream = isMaster(node) ? lastNumber : nil
+    nodes[node].lastStart = StartRecord(
+      at: Int64(now) * 1000, fingerprint: Int64(nodes[node].log.count),
+      after: nodes[node].failedStarts)
+    if nodes[node].loadFault != nil || nodes[node].loadSeconds > 0 { nodes[node].phase = .loading }
   }
 
   mutating func promote(_ node: Int) {
@@ -174,6 +219,7 @@ struct SimulatedSite {
 
   private mutating func step() {
     now += Self.stepSeconds
+    for node in nodes.indices where nodes[node].phase == .loading { finishLoading(node) }
     gossip()
     for node in prefersLast ? nodes.indices.reversed() : Array(nodes.indices)
     where nodes[node].phase == .waiting {
@@ -197,7 +243,9 @@ struct SimulatedSite {
       }
       let view = voters[host]
       let isUp = isMaster(view.master) && reaches(host, view.master)
-      missedSince[host] = isUp ? nil : missedSince[host] ?? now
+      // A loading master answers pings.
+      let isLoading = nodes[view.master].phase == .loading && reaches(host, view.master)
+      missedSince[host] = isUp || isLoading ? nil : missedSince[host] ?? now
       // Sentinel repoints nodes only to a healthy master.
       if nodes.indices.contains(host), nodes[host].phase == .running, isUp || isCluster {
         nodes[host].view = view

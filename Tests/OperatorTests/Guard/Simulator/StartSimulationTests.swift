@@ -101,6 +101,104 @@ import Testing
     #expect(end.isServing && end.lost.isEmpty)
   }
 
+  /// Only the node `newest` has the last write on its disk.
+  private func siteAfterPowerCut(isCluster: Bool, newest: Int, replicaCount: Int = 2) -> Site {
+    let tails = Dictionary(uniqueKeysWithValues: (0..<3).map { ($0, $0 == newest ? 0 : 1) })
+    return run([.powerCut(tails)], on: Site(isCluster: isCluster, replicaCount: replicaCount))
+  }
+
+  @Test(arguments: [false, true], SimulatedSite.LoadFault.allCases)
+  func twoIntactNodesServeWithinAMinute(isCluster: Bool, fault: SimulatedSite.LoadFault) {
+    for variant in 0..<36 {
+      let (damaged, newest) = (variant % 3, variant / 3 % 3)
+      var site = siteAfterPowerCut(isCluster: isCluster, newest: newest)
+      site.nodes[damaged].loadFault = fault
+      site.nodes[damaged].loadSeconds = variant / 9 % 2 * 6
+      if variant >= 18 { site.nodes[damaged].restartsLeft = 1 }
+      let end = run(boots(0..<3, gap: 0) + [.pass(seconds: 60)], on: site)
+      let intact = site.nodes.filter { $0.loadFault == nil }.flatMap(\.log)
+      #expect(end.isServing, "variant \(variant): \(end.nodes.map(\.reason))")
+      #expect(end.lost.isDisjoint(with: intact), "variant \(variant)")
+      // The files of a node that systemd has given up on stay where they are.
+      let untouched = end.nodes.filter { $0.phase == .off }.flatMap(\.log)
+      #expect(end.lost.isSubset(of: end.kept.union(untouched)), "variant \(variant)")
+    }
+  }
+
+  @Test(arguments: [false, true], [SimulatedSite.LoadFault.damagedTail, .invisible])
+  func aMasterThatCannotLoadBlocksOnlyTrustingGuards(
+    isCluster: Bool, fault: SimulatedSite.LoadFault
+  ) {
+    var site = siteAfterPowerCut(isCluster: isCluster, newest: 0)
+    (site.nodes[0].loadFault, site.nodes[0].loadSeconds) = (fault, 6)
+    let events = boots(0..<3, gap: 0) + [.pass(seconds: 120)]
+    var mixed = site
+    for node in 1...2 { mixed.nodes[node].guardian = .trusting }
+    #expect(!run(events, on: site, guardian: .trusting).isServing)
+    #expect(run(events, on: site).isServing && run(events, on: mixed).isServing)
+  }
+
+  @Test(arguments: [false, true], 0..<3)
+  func aSlowNodeIsAwaited(isCluster: Bool, slow: Int) {
+    for readsSlowly in [false, true] {
+      var site = siteAfterPowerCut(isCluster: isCluster, newest: slow)
+      (site.nodes[slow].readSeconds, site.nodes[slow].loadSeconds) = readsSlowly ? (90, 0) : (0, 90)
+      let events = boots(0..<3, gap: 0) + [.pass(seconds: 150)]
+      let end = run(events, on: site)
+      #expect(end.isServing && end.lost.isEmpty, "\(end.nodes.map(\.reason))")
+      #expect(run(events, on: site, guardian: .trusting).lost.isEmpty != readsSlowly)
+    }
+  }
+
+  /// The only intact node has missed writes. The other replica, if there is one, stays off.
+  @Test(arguments: [false, true], SimulatedSite.LoadFault.allCases)
+  func oneOutdatedCopyWaitsForARepair(isCluster: Bool, fault: SimulatedSite.LoadFault) {
+    for replicaCount in 1...2 {
+      let outage: [Event] = [.shutDown(1), .pass(seconds: 9), .powerCut([0: 0, 2: 0])]
+      var site = run(outage, on: Site(isCluster: isCluster, replicaCount: replicaCount))
+      (site.nodes[0].loadFault, site.nodes[0].loadSeconds) = (fault, 6)
+      site = run(boots(replicaCount == 1 ? 0..<3 : 0..<2, gap: 0) + [.pass(seconds: 120)], on: site)
+      #expect(site.nodes[1].phase == .waiting, "\(replicaCount) replicas")
+      site.nodes[0].loadFault = nil
+      site.apply(.pass(seconds: 60))
+      #expect(site.isServing && site.lost.isEmpty, "\(replicaCount) replicas")
+    }
+  }
+
+  @Test(arguments: [false, true], SimulatedSite.LoadFault.allCases)
+  func withoutATimeLimitTheNewestNodeIsAwaited(isCluster: Bool, fault: SimulatedSite.LoadFault) {
+    var site = siteAfterPowerCut(isCluster: isCluster, newest: 0)
+    for node in 0..<3 { site.nodes[node].timer = SilenceTimer(limit: nil) }
+    site.nodes[0].loadFault = fault
+    site = run(boots(0..<3, gap: 0) + [.pass(seconds: 90)], on: site)
+    site.nodes[0].loadFault = nil
+    site.apply(.pass(seconds: 30))
+    #expect(site.isServing && site.lost.isEmpty)
+  }
+
+  @Test(arguments: [false, true])
+  func randomSchedulesWithANodeThatFailsOrIsSlow(isCluster: Bool) {
+    for seed in TestRun.seeds(1...(TestRun.isFull ? 200 : 40), regressions: [], exploring: 5000) {
+      var random = SeededGenerator(seed: seed)
+      var site = Site(isCluster: isCluster, replicaCount: 2)
+      (site.prefersLast, site.hasCrowdedVoters) = (random.oneIn(2), random.oneIn(3))
+      let (outage, recovery) = schedule(nodeCount: 3, &random)
+      // The load fault takes the place of any other damage.
+      site = run(Array(outage.reversed().drop { $0 != .heal }.reversed()), on: site)
+      let node = random.number(in: 0..<3)
+      site.nodes[node].loadFault = random.oneIn(4) ? nil : random.pick(Site.LoadFault.allCases)
+      site.nodes[node].loadSeconds = random.pick([0, 3, 6, 30])
+      site.nodes[node].readSeconds = random.pick([0, 0, 3, 30])
+      site.nodes[node].restartsLeft = random.pick([0, 2, .max, .max])
+      let end = run(recovery + [.pass(seconds: 120)], on: site)
+      let lost = end.lost.subtracting(site.discarded).filter { write in
+        site.nodes.count { $0.log.contains(write) } >= 2
+      }
+      #expect(end.isServing, "seed \(seed): \(end.nodes.map(\.reason))")
+      #expect(lost.isEmpty, "seed \(seed)")
+    }
+  }
+
   @Test(arguments: [false, true], [1, 2])
   func randomSchedules(isCluster: Bool, replicaCount: Int) {
     var coverage = Coverage()
