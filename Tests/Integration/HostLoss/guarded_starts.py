@@ -2,6 +2,7 @@
 """Starts of guarded nodes. The rule: the newest data wins, and no start is worse than one without the guard."""
 import os
 import shutil
+import subprocess
 import time
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from guards import Guards
 from host_checks import expect
 from hostlab.cluster_lab import HASH_TAGS
 from hostlab.lab import MASTER_HOST, SERVER_HOSTS, HostLab
+from hostlab.network import ROUTER
 from hostlab.oracle import LOST, Symptoms
 from hostlab.server import NODE_EXAMPLE, Server
 
@@ -134,6 +136,8 @@ def forced_start(lab: HostLab, _settings: list[str]) -> Symptoms:
     shutil.copytree(lab.directory_of(master) / "holdfast-kept-6379", lab.directory_of(reader) / "appendonlydir")
     lab.launch(reader)
     reader.wait_for_info("loading:0")
+    guards.begin("check", master).wait(30)
+    expect("holdfast-kept-6379 holds" in guards.log_of(master), "guard check does not list the kept files")
     return {} if reader.ask("EXISTS", KEY) else {LOST: "the kept files lack a write"}
 
 
@@ -170,6 +174,24 @@ def foreign_master(lab: HostLab, _settings: list[str]) -> Symptoms:
     Guards(lab).expect_wait(foreign, "check sentinel.master")
     expect(Path(lab.conf_of(foreign)).read_text() == before, "the guard changed a foreign node's file")
     return {}
+
+
+def late_address(lab: HostLab, _settings: list[str]) -> Symptoms:
+    """The master's guard starts while its host has no IPv4 address."""
+    guards, (master, *replicas) = Guards(lab), lab.shards[0]
+    lab.wait_for_replicas(lab.shards[0], KEY)
+    lab.shut_down(*lab.shards[0])
+    with lab.network.inside(master.host):
+        subprocess.run(["ip", "address", "del", f"{master.host}/32", "dev", "eth0"], check=True)
+        subprocess.run(["ip", "address", "add", "fd00::1/64", "dev", "eth0", "nodad"], check=True)
+    waiting = guards.expect_wait(master, "Waiting:")
+    with lab.network.inside(master.host):
+        subprocess.run(["ip", "address", "add", f"{master.host}/32", "dev", "eth0"], check=True)
+        subprocess.run(["ip", "route", "replace", "default", "via", ROUTER, "dev", "eth0", "onlink"], check=True)
+    guards.finish(waiting)
+    lab.launch(master)
+    guards.start(*replicas)
+    return {} if KEY in lab.stored_keys() else {LOST: f"{KEY} is missing"}
 
 
 def broken_password_file(lab: HostLab, _settings: list[str]) -> Symptoms:

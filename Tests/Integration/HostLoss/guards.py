@@ -17,6 +17,9 @@ class Guards:
     def __init__(self, lab: HostLab) -> None:
         self.lab, self._numbers, self._names = lab, itertools.count(1), {}
         self._waiting: dict[Server, Process] = {}
+        # The guard or the server of each node that restarts after a failure.
+        self._restarting: dict[Server, Process] = {}
+        self._logs: dict[Server, list[str]] = {}
         self.config = f"{lab.folder}/guard.yaml"
         self.finish(self._run(SERVER_HOSTS[0], "init", *(seed.address for seed in lab.seeds), *lab.login_options(),
                               "--output", self.config))
@@ -29,7 +32,13 @@ class Guards:
         return process
 
     def begin(self, action: str, node: Server, *options: str) -> Process:
-        return self._run(node.host, "guard", action, self.lab.conf_of(node), "--config", self.config, *options)
+        process = self._run(node.host, "guard", action, self.lab.conf_of(node), "--config", self.config, *options)
+        self._logs.setdefault(node, []).append(self._names[process])
+        return process
+
+    def log_of(self, node: Server) -> str:
+        """What all of the node's guards have logged."""
+        return "".join(self.lab.log_of(name, 100) for name in self._logs[node])
 
     def finish(self, *processes: Process) -> None:
         for process in processes:
@@ -66,11 +75,31 @@ class Guards:
             else:
                 self.lab.launch(server)
 
+    def start_repeatedly(self, node: Server) -> None:
+        """`until` starts the guard again whenever it or the server fails, as Restart=always does."""
+        self._restarting[node] = self.begin("start", node)
+
+    def stop_restarting(self, node: Server) -> None:
+        process = self._restarting.pop(node)
+        process.kill()
+        process.wait(GUARD_SECONDS)
+
+    def _restart(self, node: Server) -> None:
+        process = self._restarting[node]
+        if process.poll() == 0 and process is not node.process:
+            with self.lab.network.inside(node.host):
+                self._restarting[node] = node.process = self.lab.run(
+                    node.name, topology.server_program(), ["redis-server", self.lab.conf_of(node)])
+        elif process.poll() is not None:
+            self.start_repeatedly(node)
+
     def until(self, what: str, condition: Callable[[], object]) -> None:
         def advance() -> object:
             for node in [node for node, process in self._waiting.items() if process.poll() is not None]:
                 self.finish(self._waiting.pop(node))
                 self.lab.launch(node)
+            for node in list(self._restarting):
+                self._restart(node)
             return condition()
 
         poll(what, advance, 0.1, 2 * GUARD_SECONDS)
