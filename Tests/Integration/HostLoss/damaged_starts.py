@@ -53,6 +53,9 @@ def lost_manifest(lab: HostLab, node: Server) -> Path:
 def empty_cluster_state(lab: HostLab, node: Server) -> Path:
     path = next(lab.directory_of(node).glob("nodes*.conf"))
     path.write_bytes(b"")
+    # The lab's first start has no guard, whose mark distinguishes this node from a new one.
+    with open(lab.conf_of(node), "a", encoding="ascii") as file:
+        file.write('proc-title-template "{title} holdfast-guard@0000000001"\n')
     return path
 
 
