@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 import cut_off_logout
+import damaged_starts
 import event_check
 import exactly_once
 import fault_pairs
@@ -50,7 +51,16 @@ def _starts(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "override", Case(guarded_starts.forced_start, timed)
     yield "empty master", Case(guarded_starts.empty_master, plain)
     yield "broken password file", Case(guarded_starts.broken_password_file, replace(plain, uses_acls=True))
+    damages = {"zeros": damaged_starts.zeros_at_end, "garbage": damaged_starts.garbage_in_middle,
+               "wrong checksum": damaged_starts.wrong_checksum, "unknown command": damaged_starts.unknown_command,
+               "lost manifest": damaged_starts.lost_manifest}
+    if plain.is_cluster:
+        damages["empty nodes.conf"] = damaged_starts.empty_cluster_state
+    for name, damage in damages.items():
+        yield f"damaged master, {name}", Case(partial(damaged_starts.check, damage=damage, rank=0), timed)
+    yield "damaged replica", Case(partial(damaged_starts.check, damage=damaged_starts.zeros_at_end, rank=1), timed)
     if not plain.is_cluster:
+        yield "late address", Case(guarded_starts.late_address, plain)
         yield "outdated replicaof", Case(guarded_starts.outdated_replicaof, plain)
         yield "foreign master", Case(guarded_starts.foreign_master, plain)
 
