@@ -10,7 +10,7 @@ from hostlab import final_state, oracle, workload
 from hostlab.cluster_lab import HASH_TAGS
 from hostlab.guarantees import Guarantees
 from hostlab.lab import HostLab
-from hostlab.workload import REPLY_SECONDS, Client, Request
+from hostlab.workload import REPLY_SECONDS, Client, Publisher, Request
 
 import resp
 from process_lab import poll
@@ -45,6 +45,12 @@ class App:
         with self.connect() as connection:
             return connection.call(*command)
 
+    def publish_to(self, other: "App") -> None:
+        """Gives each publisher a subscriber on another host. Call it before `start_writing`."""
+        for client in self.paced_clients:
+            if isinstance(client, Publisher):
+                client.add_subscriber(other.daemon.socket)
+
     def start_writing(self, interval: float = INTERVAL_SECONDS) -> None:
         for client in self.paced_clients:
             self._threads.append(threading.Thread(target=client.run, args=(interval, self._stopping), daemon=True))
@@ -78,7 +84,9 @@ def clients_of(apps: list[App]) -> list[Client]:
 
 def start_apps(lab: HostLab, *settings: Iterable[str], interval: float = INTERVAL_SECONDS) -> list[App]:
     apps = [App(lab, each) for each in settings]
-    for app in apps:
+    for app, neighbor in zip(apps, apps[1:] + apps[:1], strict=True):
+        if neighbor is not app:
+            app.publish_to(neighbor)
         app.start_writing(interval)
     wait_for_writes(apps, CALM_SECONDS)
     if lab.failover_attempts():

@@ -6,6 +6,7 @@ from dataclasses import replace
 from hostlab import oracle
 from hostlab.guarantees import Guarantees
 from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RESENT, NOT_RETRIED, REDELIVERED, REPEATED, REVIVED
+from hostlab.subscriber import Delivery, Gap, Subscriber
 from hostlab.workload import Client, Request
 
 from cases import CASES, QUICK
@@ -21,6 +22,14 @@ def client_with(kind: str, *requests: tuple[str, object, object]) -> Client:
     client.history = [Request(action, item, at, at + 1, reply, reply if isinstance(reply, str) else None)
                       for at, (action, item, reply) in enumerate(requests)]
     return client
+
+
+def subscribers_with(*numbers: int, gap: Gap | None = None, wants_notices: bool = False) -> list[Subscriber]:
+    """One subscriber, which receives each number when `client_with` acknowledges it."""
+    subscriber = Subscriber("", "SUBSCRIBE", "", wants_notices)
+    subscriber.deliveries = [Delivery(number, number) for number in numbers]
+    subscriber.gaps = [Gap(-2, -1), *([gap] if gap else [])]
+    return [subscriber]
 
 
 class OracleTests(unittest.TestCase):
@@ -59,6 +68,33 @@ class OracleTests(unittest.TestCase):
         self.expect(client, {b"b"})
         self.expect(client, {b"a"}, LOST, REVIVED)
         self.expect(client_with("lock", ("lock", "a", []), ("lock", "b", [])), {"a"}, LOCKED_TWICE)
+
+    def test_messages_arrive_once_and_in_order(self) -> None:
+        client = client_with("publish", ("publish", 1, 1), ("publish", 2, "UNCERTAIN"), ("publish", 3, 1),
+                             ("publish", 4, "NOMASTER"))
+        self.expect(client, subscribers_with(1, 3))
+        self.expect(client, subscribers_with(1, 3, 2))
+        self.expect(client, subscribers_with(3, 1), oracle.REORDERED)
+        self.expect(client, subscribers_with(1, 2, 2, 3), oracle.DUPLICATED)
+        self.expect(client, subscribers_with(1, 3, 4), oracle.DUPLICATED)
+
+    def test_only_a_gap_around_a_missed_message_excuses_it(self) -> None:
+        client = client_with("publish", *(("publish", number, 1) for number in (1, 2, 3)))
+        for gap in Gap(2.5, 2.5), Gap(0.5, 1.5), Gap(5, 5):
+            self.expect(client, subscribers_with(1, 3, gap=gap))
+        self.expect(client, subscribers_with(1, gap=Gap(60)))
+        for gap in None, Gap(0.5, 0.5), Gap(60):
+            self.expect(client, subscribers_with(1, 3, gap=gap), oracle.MISSED)
+        restoring = replace(STAMPED, closes_subscribers=False)
+        for wants_notices in False, True:
+            found = oracle.anomalies(client, subscribers_with(1, 3, wants_notices=wants_notices), restoring)
+            self.assertEqual(bool(found), wants_notices)
+
+    def test_only_a_crash_excuses_an_uncertain_publish(self) -> None:
+        client = client_with("publish", ("publish", 1, "UNCERTAIN"))
+        found = oracle.anomalies(client, subscribers_with(), STAMPED)
+        self.assertEqual(list(oracle.symptoms(found, [client], crashes=1)), [])
+        self.assertEqual(list(oracle.symptoms(found, [client], crashes=0, failovers=1)), ["UNCERTAIN"])
 
     def test_a_crash_excuses_one_uncertain_reply_to_a_non_idempotent_command(self) -> None:
         for action, count, expected in (("script", 1, []), ("script", 2, ["UNCERTAIN"]), ("set", 1, [NOT_RETRIED])):

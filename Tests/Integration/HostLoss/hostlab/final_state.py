@@ -7,7 +7,7 @@ from process_lab import poll
 
 from .cluster_lab import HASH_TAGS
 from .server import Server
-from .workload import SESSION_KINDS, Client
+from .workload import SESSION_KINDS, Client, Publisher
 
 
 def _is_locked(witness: resp.Connection, session: str) -> bool:
@@ -25,6 +25,8 @@ def _is_locked(witness: resp.Connection, session: str) -> bool:
 
 def read(client: Client, masters: list[Server], witness: resp.Connection) -> Any:
     """`witness` leads to a new daemon, because the client's own remembers its logouts and locks."""
+    if isinstance(client, Publisher):
+        return client.subscribers
     if client.kind in SESSION_KINDS:
         sessions = {request.item for request in client.history if request.is_acknowledged}
         if client.kind == "lock":

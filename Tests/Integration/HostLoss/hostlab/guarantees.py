@@ -16,6 +16,7 @@ class Guarantees:
     is_exactly_once: bool
     wait_seconds: float
     retries_slow_scripts: bool
+    closes_subscribers: bool = True
 
     @classmethod
     def of(cls, connection: resp.Connection) -> Self:
@@ -23,7 +24,8 @@ class Guarantees:
         rows = (dict(zip(row[::2], row[1::2], strict=True)) for row in connection.call("HOLDFAST.CONFIG"))
         values = {row[b"key"].decode(): row[b"value"] for row in rows}
         return cls(values["durability.mode"] == b"replicated" and values["durability.exactlyOnce"] == b"true",
-                   int(values["failover.waitMilliseconds"]) / 1000, values["failover.slowReads"] != b"fail")
+                   int(values["failover.waitMilliseconds"]) / 1000, values["failover.slowReads"] != b"fail",
+                   values.get("failover.onLostSubscription") != b"restore")
 
     def must_resend(self, action: str, waited: float) -> bool:
         """Whether a write that took no effect must be sent again, instead of failing after this many seconds."""

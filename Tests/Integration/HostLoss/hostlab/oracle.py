@@ -6,14 +6,16 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from .guarantees import Guarantees
-from .workload import DISCONNECTED, Client, Request
+from .subscriber import Subscriber
+from .workload import DISCONNECTED, NOTICE_SECONDS, Client, Request
 
 LOST, REPEATED, REDELIVERED = "lost writes", "repeated writes", "redelivered jobs"
 REVIVED, LOCKED_TWICE = "revived logouts", "locks granted twice"
-ANOMALIES = (LOST, REPEATED, REDELIVERED, REVIVED, LOCKED_TWICE)
+MISSED, DUPLICATED, REORDERED = "silently missed messages", "repeated messages", "reordered messages"
+ANOMALIES = (LOST, REPEATED, REDELIVERED, REVIVED, LOCKED_TWICE, MISSED, DUPLICATED, REORDERED)
 # Any other error promises that the command did not run.
 AMBIGUOUS_CODES = ("UNCERTAIN", "UNREPLICATED", DISCONNECTED)
-NON_IDEMPOTENT_ACTIONS = ("increment", "push", "pop", "transaction", "script")
+NON_IDEMPOTENT_ACTIONS = ("increment", "push", "pop", "transaction", "script", "publish")
 NOT_RETRIED = "UNCERTAIN for an idempotent command"
 NOT_RESENT = "UNCERTAIN for a write that took no effect"
 
@@ -105,6 +107,32 @@ def _check_locks(history: list[Request], held: set[str]) -> Iterator[tuple[str, 
     return ((LOCKED_TWICE, request) for request in history if request.is_acknowledged and request.item not in held)
 
 
+def _check_messages(history: list[Request], subscriber: Subscriber,
+                    guarantees: Guarantees) -> Iterator[tuple[str, Request]]:
+    """A message without a definite outcome may arrive late or never, but not twice."""
+    requests = {request.item: request for request in history}
+    arrived: set[int] = set()
+    highest = 0
+    for number, _ in subscriber.deliveries:
+        request = requests[number]
+        if number in arrived or not _may_have_run(request):
+            yield DUPLICATED, request
+        elif request.is_acknowledged and number < highest:
+            yield REORDERED, request
+        arrived.add(number)
+        highest = max(highest, number)
+    if subscriber.wants_notices or guarantees.closes_subscribers:
+        yield from ((MISSED, request) for request in history
+                    if request.is_acknowledged and request.item not in arrived and not _was_warned(subscriber, request))
+
+
+def _was_warned(subscriber: Subscriber, missed: Request) -> bool:
+    """Whether a gap ended after the message was sent, and began before the next delivery or soon after the message."""
+    resumed = next((each.at for each in subscriber.deliveries if each.number > missed.item), math.inf)
+    latest = max(resumed, missed.answered + NOTICE_SECONDS)
+    return any(gap.ended >= missed.sent and gap.began <= latest for gap in subscriber.gaps)
+
+
 _CHECKS: dict[str, Callable[[list[Request], Any], Iterator[tuple[str, Request]]]] = {
     "set": _check_items, "counter": _check_counter, "queue": _check_queue, "transaction": _check_items,
     "script": _check_items, "session": _check_sessions, "lock": _check_locks}
@@ -112,6 +140,9 @@ _CHECKS: dict[str, Callable[[list[Request], Any], Iterator[tuple[str, Request]]]
 
 def anomalies(client: Client, stored: Any, guarantees: Guarantees) -> list[Anomaly]:
     """`stored` is what `final_state.read` returns for this client."""
+    if client.kind == "publish":
+        return [Anomaly(name, client.key, request) for subscriber in stored
+                for name, request in _check_messages(client.history, subscriber, guarantees)]
     return [Anomaly(name, client.key, request) for name, request in _CHECKS[client.kind](client.history, stored)
             if name != NOT_RESENT or guarantees.must_resend(request.action, request.answered - request.sent)]
 
@@ -140,7 +171,7 @@ def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, sinc
 
     A crash affects the one request that a client has in flight: a non-idempotent command may return UNCERTAIN, and a
     popped job may be delivered again. Any other failover can cause the latter too. With exactly-once writes, a write
-    that took no effect must not return UNCERTAIN.
+    that took no effect must not return UNCERTAIN. PUBLISH has no stamp, so a crash can always leave it uncertain.
     """
     requests = collections.defaultdict(list)
     redeliveries = collections.Counter(each.key for each in found if each.name == REDELIVERED)

@@ -11,6 +11,8 @@ from typing import Any
 
 import resp
 
+from .subscriber import Subscriber
+
 # Longer than every wait in the daemon, so that a timeout here means a lost reply.
 REPLY_SECONDS = 40.0
 # The error code of a request whose connection failed.
@@ -21,6 +23,8 @@ BACKLOG = 2
 LOCK_MILLISECONDS = 600_000
 # The default of failover.waitMilliseconds, for which the other requests wait.
 LOCK_WAIT_MILLISECONDS = 15_000
+# How long a notice may follow a missed message. On a cluster, it comes when the publisher's master has been replaced.
+NOTICE_SECONDS = 10.0
 
 
 @dataclass
@@ -122,6 +126,35 @@ class Client:
                           ("SESSION.LOCK", session, "TTL", LOCK_MILLISECONDS, "WAIT", LOCK_WAIT_MILLISECONDS))
 
 
+class Publisher(Client):
+    """Publishes increasing numbers on the channel `key`. Its subscribers listen while it runs."""
+
+    def __init__(self, socket: str, key: str, is_sharded: bool = False) -> None:
+        super().__init__(socket, "publish", key)
+        self._prefix = "S" if is_sharded else ""
+        self.subscribers: list[Subscriber] = []
+        for wants_notices in False, True:
+            self.add_subscriber(socket, wants_notices)
+
+    def add_subscriber(self, socket: str, wants_notices: bool = False) -> None:
+        self.subscribers.append(Subscriber(socket, f"{self._prefix}SUBSCRIBE", self.key, wants_notices))
+
+    def step(self) -> Request:
+        number = next(self._numbers)
+        return self._send("publish", number, (f"{self._prefix}PUBLISH", self.key, number))
+
+    def run(self, interval: float, stopping: threading.Event) -> None:
+        for subscriber in self.subscribers:
+            subscriber.start()
+        super().run(interval, stopping)
+        last = next((request for request in reversed(self.history) if request.is_acknowledged), None)
+        deadline = time.monotonic() + NOTICE_SECONDS
+        for subscriber in self.subscribers:
+            while last and not subscriber.has_caught_up(last.item, last.sent) and time.monotonic() < deadline:
+                time.sleep(0.02)
+            subscriber.stop()
+
+
 KINDS: dict[str, Callable[[Client, int], Request]] = {
     "set": Client._set, "counter": Client._counter, "queue": Client._queue, "transaction": Client._transaction,
     "script": Client._script, "session": Client._session, "lock": Client._lock}
@@ -130,5 +163,7 @@ SESSION_KINDS = ("session", "lock")
 
 
 def clients(socket: str, name: str, hash_tags: tuple[str, ...]) -> list[Client]:
-    return [Client(socket, kind, f"{tag}{name}:{kind}")
-            for kind in KINDS for tag in (("",) if kind in SESSION_KINDS else hash_tags)]
+    writers = [Client(socket, kind, f"{tag}{name}:{kind}")
+               for kind in KINDS for tag in (("",) if kind in SESSION_KINDS else hash_tags)]
+    return [*writers, Publisher(socket, f"{name}:news"),
+            Publisher(socket, f"{hash_tags[0]}{name}:shard-news", is_sharded=True)]
