@@ -11,6 +11,8 @@ struct SlowNodeDetectorTests {
     case loss(Int), pathLoss(Int)
     /// The replication link carries nothing.
     case cut
+    /// The master's traffic fills its link in bursts, which delays packets and drops some.
+    case fullLink
   }
 
   /// A master, which is node 0, and two replicas. The master's offset is the time.
@@ -19,6 +21,9 @@ struct SlowNodeDetectorTests {
 
     private(set) var detector = SlowNodeDetector()
     private(set) var everSlow: Set<NodeAddress> = []
+    private(set) var everStalled: Set<NodeAddress> = []
+    /// Whether the master has heavy traffic, whether or not its link has room for that.
+    var isBusy = false
     private var random: SeededGenerator
     private var now: Int64 = 0
     private var due: [Int64] = [0, 100, 200]
@@ -41,6 +46,7 @@ struct SlowNodeDetectorTests {
           if let sample = inFlight[node].take() {
             detector.answered(address, sample, at: now)
             everSlow.formUnion(detector.speeds.slow)
+            everStalled.formUnion(detector.speeds.stalled)
             let isFrequent = detector.needsFrequentSamples(of: address)
             due[node] = now + Int64(random.number(in: isFrequent ? 1..<70 : 400..<600))
           } else {
@@ -53,6 +59,10 @@ struct SlowNodeDetectorTests {
     private mutating func replicate(to node: Int, _ faults: [Int: Fault]) {
       guard now >= links[node].blockedUntil, faults[node] != .cut else { return }
       links[node].offset = now
+      if faults[0] == .fullLink, node > 0 {
+        // One replica's connection is unlucky.
+        links[node].blockedUntil = now + queueing + (node == 1 ? min(retransmissions(20), 1400) : 0)
+      }
       guard node > 0, now % 50 == 0, case .loss(let percent) = faults[node] ?? faults[0] else {
         return
       }
@@ -68,15 +78,26 @@ struct SlowNodeDetectorTests {
         sample.durationMilliseconds = max(0, 2000 - (elapsed + Int64(node) * 1700) % 5000)
       case .oneStall: sample.durationMilliseconds = max(0, 4000 - elapsed)
       case .hang: sample.durationMilliseconds = 1_000_000
+      case .fullLink:
+        let repeated = queueing > 70 ? retransmissions(20) : 0
+        sample.durationMilliseconds = queueing + repeated
+        sample.wasRetransmitted = repeated > 0
       case .distance: sample.durationMilliseconds = 70
       case .loss(let percent), .pathLoss(let percent):
         sample.durationMilliseconds = retransmissions(percent) + retransmissions(percent)
         sample.wasRetransmitted = sample.durationMilliseconds > 0
       }
+      // A stopped process' kernel acknowledges the query, which shows only in a longer delay.
+      let isStopped = [.throttle, .stutter, .oneStall, .hang, .slowCommands].contains(fault)
+      let duration = sample.durationMilliseconds
+      sample.networkMilliseconds = isStopped && duration > 50 ? 0 : duration
+      sample.bytesPerSecond = node == 0 && isBusy ? 4_000_000 : 0
       sample.workMilliseconds = fault == .slowCommands ? sample.durationMilliseconds : 0
       detector.asked(Self.addresses[node], at: now)
       (inFlight[node], due[node]) = (sample, now + sample.durationMilliseconds)
     }
+
+    private var queueing: Int64 { now % 1000 < 700 ? min(100, now % 1000 / 2) : 0 }
 
     private mutating func retransmissions(_ percent: Int) -> Int64 {
       var delay: Int64 = 0
@@ -103,6 +124,46 @@ struct SlowNodeDetectorTests {
       #expect(shard.detector.speeds == NodeSpeeds(prompt: Set(Shard.addresses)), "seed \(seed)")
       #expect(shard.everSlow == sick, "seed \(seed)")
     }
+  }
+
+  @Test(arguments: [Fault.throttle, .stutter, .loss(5), .loss(30)], [0, 1])
+  func heavyTrafficHidesNoSickNode(fault: Fault, node: Int) {
+    for seed in Self.seeds {
+      var shard = Shard(seed: seed)
+      shard.isBusy = true
+      shard.run([node: fault], milliseconds: 25_000)
+      #expect(shard.everSlow == [Shard.addresses[node]], "seed \(seed)")
+    }
+  }
+
+  @Test(arguments: [false, true]) func aFullLinkCountsUnlessTheMasterFillsIt(isBusy: Bool) {
+    for seed in Self.seeds {
+      var shard = Shard(seed: seed)
+      shard.isBusy = isBusy
+      shard.run([0: .fullLink], milliseconds: 60_000)
+      #expect(shard.everSlow.contains(Shard.addresses[0]) == !isBusy, "seed \(seed)")
+      guard isBusy else { continue }
+      #expect(shard.everSlow.union(shard.everStalled) == [], "seed \(seed)")
+      shard.run([0: .fullLink, 2: .cut], milliseconds: 6000)
+      #expect(shard.detector.speeds.stalled == [Shard.addresses[2]], "seed \(seed)")
+    }
+  }
+
+  @Test func aMastersTrafficExcusesTheOtherNodesOfItsHost() {
+    let shards = (0..<2).map { port in (0..<2).map { NodeAddress(host: "h\($0)", port: port) } }
+    var detector = SlowNodeDetector()
+    detector.watch(shards.map { Set($0) }, at: 0)
+    for step in Int64(0)..<200 {
+      for node in shards.joined() {
+        var sample = NodeSample(isMaster: node.host == "h\(node.port)", offset: 1)
+        let wait: Int64 = node.host == "h0" ? step % 2 * 100 : 0
+        (sample.durationMilliseconds, sample.networkMilliseconds) = (wait, wait)
+        sample.workMilliseconds = 0
+        sample.bytesPerSecond = node == shards[0][0] ? 4_000_000 : 0
+        detector.answered(node, sample, at: step * 100)
+      }
+    }
+    #expect(detector.speeds.possiblyAvoided == [])
   }
 
   private static let falseAlarms: [[Int: Fault]] =

@@ -7,6 +7,8 @@ struct NodeDelays {
     var total: Int64 = 0
     /// The same, without a master's own work, and with a limit for each stall.
     var counted: Int64 = 0
+    /// The part of ``counted`` that the network may have caused.
+    var network: Int64 = 0
     /// The time for which a replica was behind while its master was running.
     var lag: Int64 = 0
     /// Whether packets between this host and the node were lost.
@@ -33,6 +35,7 @@ struct NodeDelays {
   private(set) var askedAt: Int64?
   /// For how long a replica has not reached ``target``, while its master was running.
   private(set) var currentLag: Int64 = 0
+  private(set) var congestion = Congestion()
   /// The oldest position of a peer that this replica has not reached.
   private var target: Position?
   private var wasReplica = false
@@ -60,6 +63,7 @@ struct NodeDelays {
     // After a timeout, `askedAt` is older than the query that was answered.
     let asked = askedAt ?? now
     var delay = lateness(of: sample)
+    congestion.observe(sample, late: delay.total, at: now)
     let master = peers.first(where: \.isMaster)?.last
     // An offset beyond a later one of the master belongs to a history that a failover has ended.
     let positions = ([target] + peers.map(\.position)).compactMap { $0 }.filter { position in
@@ -86,17 +90,20 @@ struct NodeDelays {
     guard late > Self.answerTolerance else { return Sum(isLossy: sample.wasRetransmitted) }
     // Slow commands would follow a master to any node.
     let work = sample.isMaster ? sample.workMilliseconds ?? late : 0
+    let counted = min(max(0, late - work), Self.stallMax)
     return Sum(
-      total: late, counted: min(max(0, late - work), Self.stallMax),
+      total: late, counted: counted, network: min(counted, sample.networkMilliseconds),
       isLossy: sample.wasRetransmitted)
   }
 
   /// The delays of the answers in the window, and of the query that is still unanswered.
-  func sum(at now: Int64) -> Sum {
+  ///
+  /// - Parameter isCongested: Whether a master's traffic explains the network's delays.
+  func sum(at now: Int64, isCongested: Bool = false) -> Sum {
     var sum = Sum()
     for (at, delay) in delays where now - at < Self.window {
       sum.total += delay.total
-      sum.counted += delay.counted
+      sum.counted += delay.counted - (isCongested ? delay.network : 0)
       sum.lag += delay.lag
       sum.isLossy = sum.isLossy || delay.isLossy
       sum.wasBehind = sum.wasBehind || delay.wasBehind

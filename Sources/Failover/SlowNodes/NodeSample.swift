@@ -9,6 +9,10 @@ package struct NodeSample: Sendable, Equatable {
   package var durationMilliseconds: Int64 = 0
   /// How long a delay the master's own recent work would explain; nil if it is not known.
   package var workMilliseconds: Int64?
+  /// The part of the duration that the network may have caused, and not the node's process.
+  package var networkMilliseconds: Int64 = 0
+  /// A master's recent traffic in both directions; 0 if it was not read.
+  package var bytesPerSecond: Int64 = 0
   /// Whether TCP had to repeat the query.
   package var wasRetransmitted = false
 

@@ -4,6 +4,7 @@
 ///
 /// A node is slow if its delays exceed a budget, and are four times those of each peer. The
 /// comparison keeps a sick app host, or a load that all servers share, from blaming one server.
+/// Delays that would follow a master to any host do not count: its own work, and ``Congestion``.
 package struct SlowNodeDetector: Sendable {
   private static let budgetMilliseconds: Int64 = 2000
   /// A smaller delay is enough to renew a mark, so a node returns only once it is clearly healthy.
@@ -13,6 +14,8 @@ package struct SlowNodeDetector: Sendable {
   private static let markMilliseconds: Int64 = 30_000
   /// Longer than TCP's first retransmission takes.
   private static let stalledMilliseconds: Int64 = 400
+  /// On a full link, one replica's connection can lose several retransmissions in a row.
+  private static let congestedStallMilliseconds: Int64 = 3500
   /// A delay that is smaller, or that a master's own work explains, is investigated only briefly.
   private static let noticeableMilliseconds: Int64 = 100
   private static let followUpMilliseconds: Int64 = 1000
@@ -70,11 +73,19 @@ package struct SlowNodeDetector: Sendable {
     }
   }
 
+  /// Whether a master's traffic fills the link of this node's host, which other shards may share.
+  private func isCongested(_ address: NodeAddress, _ now: Int64) -> Bool {
+    nodes.contains { $0.key.host == address.host && $0.value.congestion.isRecent(at: now) }
+  }
+
   private mutating func judge(_ address: NodeAddress, _ now: Int64) {
     let node = nodes[address] ?? NodeDelays()
-    let (own, others) = (
-      node.sum(at: now), answeringPeers(of: address, now).map { $0.sum(at: now) }
-    )
+    let shard = [address] + (peers[address] ?? [])
+    let own = node.sum(at: now, isCongested: isCongested(address, now))
+    let others = answeringPeers(of: address, now).map { $0.sum(at: now) }
+    let isLagExplained = shard.contains {
+      ($0 == address || nodes[$0]?.isMaster == true) && isCongested($0, now)
+    }
     // A slow master makes its replicas lag.
     let worstPeer = others.map { $0.total + (node.isMaster ? 0 : $0.lag) }.max()
     func standsOut(_ delay: Int64) -> Bool {
@@ -82,7 +93,7 @@ package struct SlowNodeDetector: Sendable {
     }
     // Lost packets may concern only this host, unless they delay replication too.
     let isShared = !own.isLossy || (node.isMaster ? others : [own]).contains(where: \.wasBehind)
-    let delay = own.counted + own.lag
+    let delay = own.counted + (isLagExplained ? 0 : own.lag)
     let isSuspected = isShared && standsOut(delay) && delay > Self.suspicionMilliseconds
     if let at = markedAt[address], now - at >= Self.markMilliseconds { markedAt[address] = nil }
     if isSuspected, delay > Self.budgetMilliseconds || markedAt[address] != nil {
@@ -90,7 +101,9 @@ package struct SlowNodeDetector: Sendable {
     }
     let isSlow = markedAt[address] != nil
     speeds.slow.include(address, if: isSlow)
-    if isSuspected || node.currentLag >= Self.stalledMilliseconds / 2 {
+    // Another host may not have noticed the congestion, and may then avoid a lagging replica.
+    let isLagging = standsOut(own.lag) && own.lag > Self.suspicionMilliseconds
+    if isSuspected || isLagging || node.currentLag >= Self.stalledMilliseconds / 2 {
       suspectedAt[address] = node.lateAt
     }
     if let at = suspectedAt[address], now - at >= NodeDelays.window { suspectedAt[address] = nil }
@@ -99,7 +112,8 @@ package struct SlowNodeDetector: Sendable {
       lostPacketAt[address] = nil
     }
     speeds.lossy.include(address, if: lostPacketAt[address] != nil)
-    speeds.stalled.include(address, if: node.currentLag >= Self.stalledMilliseconds)
+    let stall = isLagExplained ? Self.congestedStallMilliseconds : Self.stalledMilliseconds
+    speeds.stalled.include(address, if: node.currentLag >= stall)
     let silence = now - (node.askedAt ?? now)
     speeds.prompt.include(
       address,
@@ -110,7 +124,6 @@ package struct SlowNodeDetector: Sendable {
       return investigated.include(address, if: now - at > Self.markMilliseconds / 2)
     }
     // Every host reconnects after a failover, which delays the nodes. More samples would add to it.
-    let shard = [address] + (peers[address] ?? [])
     guard !shard.contains(where: { nodes[$0]?.wasJustPromoted(at: now) == true }) else {
       return investigated.include(address, if: false)
     }

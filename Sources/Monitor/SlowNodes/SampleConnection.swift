@@ -38,19 +38,21 @@ struct SampleConnection {
 
   private mutating func sample(on open: RESPConnection) async throws(ConnectionError) -> NodeSample?
   {
+    let before = await open.tcpInfo
     let start = TopologyMonitor.nowMilliseconds
     let replies = try await open.ask(
       [["ROLE"]] + (isMaster ? [["INFO", "cpu"]] : []),
       timeoutMilliseconds: ServerLink.stallMilliseconds)
     guard var sample = NodeSample(role: replies.first?.elements ?? []) else { return nil }
     sample.durationMilliseconds = TopologyMonitor.nowMilliseconds - start
-    // The kernel's times leave out how long this process took to write and to read.
-    if let socket = await open.tcpInfo {
+    if let before, let socket = await open.tcpInfo {
       sample.wasRetransmitted = socket.tcpi_total_retrans != retransmissionCount
       retransmissionCount = socket.tcpi_total_retrans
-      let sent = sample.wasRetransmitted ? Int64.max : Int64(socket.tcpi_last_data_sent)
-      sample.durationMilliseconds = max(
-        0, min(sample.durationMilliseconds, sent) - Int64(socket.tcpi_last_data_recv))
+      let timing = QueryTiming(
+        elapsedMilliseconds: sample.durationMilliseconds, before: before, after: socket,
+        wasRetransmitted: sample.wasRetransmitted)
+      sample.durationMilliseconds = timing.durationMilliseconds
+      sample.networkMilliseconds = timing.networkMilliseconds
     }
     let used = replies.last.flatMap(Self.cpuMilliseconds(in:))
     // A fork or an eviction may get only a part of a busy core.
@@ -60,23 +62,31 @@ struct SampleConnection {
     (isMaster, cpuMilliseconds) = (sample.isMaster, used)
     let isDue = commandTime.map { start - $0.readAt > Self.commandTimeAgeMillisecondsMax } ?? true
     if sample.isMaster, !sample.wasRetransmitted, isDue || sample.mayBeLate {
-      let elapsed = try await newCommandMilliseconds(on: open)
+      let load = try await open.ask(
+        [["INFO", "commandstats"], ["INFO", "stats"]],
+        timeoutMilliseconds: ServerLink.stallMilliseconds)
+      let elapsed = newCommandMilliseconds(in: load.first)
+      sample.bytesPerSecond = load.last.map(Self.bytesPerSecond(in:)) ?? 0
       sample.workMilliseconds = sample.workMilliseconds.map { max($0, elapsed) }
     }
     return sample
   }
 
   /// The time spent in commands since the last call, with their waits for a CPU or the network.
-  private mutating func newCommandMilliseconds(on open: RESPConnection)
-    async throws(ConnectionError) -> Int64
-  {
-    let replies = try await open.ask(
-      [["INFO", "commandstats"]], timeoutMilliseconds: ServerLink.stallMilliseconds)
-    let fields = (replies.first?.text ?? "").split(separator: ",").filter { $0.hasPrefix("usec=") }
+  private mutating func newCommandMilliseconds(in info: RESPValue?) -> Int64 {
+    let fields = (info?.text ?? "").split(separator: ",").filter { $0.hasPrefix("usec=") }
     let microseconds = fields.compactMap { UInt64($0.dropFirst(5)) }.reduce(0, &+)
     let total = Int64(microseconds / 1000)
     defer { commandTime = (total, TopologyMonitor.nowMilliseconds) }
     return max(0, total - (commandTime?.milliseconds ?? total))
+  }
+
+  /// Redis averages these rates over about two seconds, and includes replication.
+  private static func bytesPerSecond(in info: RESPValue) -> Int64 {
+    let kilobytes: [Double] = ["instantaneous_input_kbps", "instantaneous_output_kbps"]
+      .compactMap { info.infoField($0).flatMap { Double($0) } }
+    let sum = kilobytes.reduce(0, +)
+    return (0..<1e12).contains(sum) ? Int64(sum * 1024) : 0
   }
 
   private static func cpuMilliseconds(in info: RESPValue) -> Int64? {
