@@ -63,6 +63,9 @@ failover:
   # every host.
   #avoidSlowNodes: true
 
+  # Close the connection of a subscriber that may have missed messages, so that it notices.
+  #onLostSubscription: close
+
 durability:
   # Acknowledge a write only when the replicas have it. Use this with two replicas per master.
   #mode: replicated

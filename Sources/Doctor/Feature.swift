@@ -16,6 +16,11 @@ package enum Feature: Sendable, CaseIterable {
   /// In-sync durability needs a replica to promote, and another to confirm writes afterward.
   package static let durabilityReplicasMin = 2
 
+  /// The recommended settings that need nothing of the servers, and suit every kind of deployment.
+  package static let commonSettings: [(key: String, value: String)] = [
+    ("failover.onLostSubscription", "close")
+  ]
+
   /// The features that the recommended setup has for this kind of deployment.
   package static func recommended(for kind: DeploymentKind) -> [Feature] {
     switch kind {

@@ -245,6 +245,15 @@ extension KeyTable {
         + "keep waiting on the new master and lose nothing.",
       isAdvanced: true),
     Field(
+      "onLostSubscription", \.gateway.proxy.closesSubscribers,
+      .one(of: [("restore", false), ("close", true)]),
+      "When a subscriber may have missed messages: restore its subscriptions silently, or close its "
+        + "connection.",
+      details:
+        "Celery needs `close`, because it rereads its results only after a closed connection. A "
+        + "subscriber of `__holdfast__:gap` stays connected and gets a notice instead. See "
+        + "guides/pubsub.md in the manual."),
+    Field(
       "slowReads", \.gateway.proxy.retriesSlowReads, .one(of: [("retry", true), ("fail", false)]),
       "When the master hangs during a read that may be the cause: retry the read, or reply "
         + "`UNCERTAIN`.",

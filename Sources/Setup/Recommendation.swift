@@ -16,6 +16,8 @@ package struct Recommendation {
   }
 
   package let choices: [Choice]
+  /// Explains `failover.onLostSubscription`, unless the previous file has chosen its value.
+  package let subscriberNote: String?
   /// Shell commands that prepare the servers.
   package private(set) var serverCommands: [String] = []
   /// The pause to expect once the servers are prepared; nil if no failover is possible.
@@ -26,6 +28,11 @@ package struct Recommendation {
 
   init(_ surveyed: DeploymentFacts, request: SetupRequest, usesTLS: Bool) {
     let wanted = request.wantedFeatures(for: surveyed.kind)
+    subscriberNote =
+      request.previous.value(of: "failover.onLostSubscription") != nil
+      ? nil
+      : "Subscribers that may have missed messages are disconnected, so that they notice. Cost: "
+        + "they must reconnect. (failover.onLostSubscription)"
     choices = Feature.recommended(for: surveyed.kind).map { feature in
       guard wanted.contains(feature) else {
         let reason = request.reasonAgainst(feature) ?? feature.option

@@ -55,7 +55,8 @@ extension SetupRequest {
     }
     let recommendation = Recommendation(facts, request: self, usesTLS: discovery.target.usesTLS)
     let text = ConfigurationText(
-      request: self, target: discovery.target, features: recommendation.features
+      request: self, target: discovery.target, features: recommendation.features,
+      extras: Feature.commonSettings
     ).yaml
     let backup = try file.write(text) { temporary in
       let isService = usesCredential(.sentinel) || usesCredential(.redis)

@@ -132,7 +132,7 @@ struct AdviceTests {
       #expect(redis.contains(" \(rule)") || cluster.contains(" \(rule)"), "\(rule)")
     }
     let daemon = try Project.text("config/holdfastd.yaml")
-    for (key, value) in Feature.allCases.flatMap(\.settings) {
+    for (key, value) in Feature.allCases.flatMap(\.settings) + Feature.commonSettings {
       #expect(daemon.contains("#\(key.drop { $0 != "." }.dropFirst()): \(value)\n"), "\(key)")
     }
   }

@@ -79,6 +79,7 @@ struct RecommendedSetupTests {
           slowReads: fail
           sessionLeaseMilliseconds: 5000
           avoidSlowNodes: true
+          onLostSubscription: close
         durability:
           mode: replicated
           replicas: in-sync
@@ -124,7 +125,9 @@ struct RecommendedSetupTests {
         "--no-fast-failover", "--no-repoint-replicas", "--no-avoid-slow-nodes", "--no-durability",
       ]
       _ = try await user.initialize(arguments + options)
-      #expect(user.folder.read("holdfastd.yaml").hasSuffix("passwordFile: \(password)\n"))
+      #expect(
+        user.folder.read("holdfastd.yaml").hasSuffix(
+          "passwordFile: \(password)\nfailover:\n  onLostSubscription: close\n"))
     }
   }
 
@@ -153,7 +156,8 @@ struct RecommendedSetupTests {
       #expect(
         text.hasSuffix(
           "failover:\n  fastFailover: true\n  hostLossMilliseconds: 600\n  slowReads: fail\n"
-            + "  sessionLeaseMilliseconds: 5000\n  avoidSlowNodes: true\n"))
+            + "  sessionLeaseMilliseconds: 5000\n  avoidSlowNodes: true\n"
+            + "  onLostSubscription: close\n"))
 
       let plain =
         ["--config", user.file]
@@ -184,7 +188,7 @@ struct RecommendedSetupTests {
     }
   }
 
-  @Test("A single Redis with a password gets the right option, and no failover settings")
+  @Test("A single Redis with a password gets the right option, and no failover features")
   func singleRedis() async throws {
     let options = TopologyOptions { ($0.replicas, $0.sentinels, $0.password) = (0, 0, "secret") }
     try await Topology.with(options) { lab in
@@ -196,7 +200,9 @@ struct RecommendedSetupTests {
         #expect(output.contains("--redis-password-file"), "\(output)")
       }
       _ = try await user.initialize([address, "--redis-password-file", password])
-      #expect(user.folder.read("holdfastd.yaml").hasSuffix("passwordFile: \(password)\n"))
+      #expect(
+        user.folder.read("holdfastd.yaml").hasSuffix(
+          "passwordFile: \(password)\nfailover:\n  onLostSubscription: close\n"))
     }
   }
 }

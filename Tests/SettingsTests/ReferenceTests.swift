@@ -96,7 +96,7 @@ struct ReferenceTests {
     "failover.provisionalMilliseconds": "777", "failover.hasten": "refused",
     "failover.hopeless": "wait", "failover.repointReplicas": "true",
     "failover.avoidSlowNodes": "true", "failover.spreadMasters": "true",
-    "failover.sessionLeaseMilliseconds": "5000",
+    "failover.sessionLeaseMilliseconds": "5000", "failover.onLostSubscription": "close",
     "failover.slowReads": "fail", "failover.lostPops": "uncertain",
     "failover.hostLossMilliseconds": "777",
     "durability.exactlyOnce": "true", "durability.mode": "replicated",

@@ -64,10 +64,11 @@ extension ClusterRouter {
     }
     if state.keyspace == nil { keyspaceClients.append(client.id) }
     state.keyspace = subscriber
-    if updateListeners(of: client, state, subscriber) { return nil }
-    // A silent shard must not hold up the others. Its listener catches up later.
-    guard context.waitsBriefly(client) else { return nil }
-    return .wait(.retry)
+    let lagging = updateListeners(of: client, state, subscriber)
+    if !lagging.isEmpty, context.waitsBriefly(client) { return .wait(.retry) }
+    // A silent shard must not hold up the others. Its listener catches up later, which is a gap.
+    for shard in lagging { subscriber.connections[shard] = nil }
+    return nil
   }
 
   /// Adapts all listeners to new shards, lost connections and ended subscriptions.
@@ -89,34 +90,34 @@ extension ClusterRouter {
     }
   }
 
-  /// Returns whether the listeners of all serving shards have the client's subscriptions.
+  /// Returns the serving shards whose listeners do not have the client's subscriptions yet.
   private func updateListeners(
     of client: Client, _ state: ClusterClient, _ subscriber: KeyspaceSubscriber
-  ) -> Bool {
+  ) -> [Int] {
     // A listener is closed if its shard stays down. It is replaced when the shard serves again.
     for lane in state.lanes where lane.key.purpose == .listener && lane.client.isClosed {
       removeLane(lane, of: state)
     }
     let wanted = Set(subscriber.names.keys)
-    var isComplete = true
+    var lagging: [Int] = []
     for upstream in router.upstreams where upstream.view.isServing {
       let shard = upstream.id.index
       let key = Lane.Key(destination: .init(shard: shard), purpose: .listener)
       let existing = state.lanes.first(where: { $0.key == key })
       let listener = (existing ?? addLane(key, of: client, state)).client
       guard isIdle(listener), subscribe(listener, to: wanted) else {
-        isComplete = false
+        lagging.append(shard)
         continue
       }
       guard subscriber.connections[shard] != listener.dedicatedLink else { continue }
       subscriber.connections[shard] = listener.dedicatedLink
       let subscriptions = client.pinned.subscriptions
       let aliases = subscriber.names.values.joined()
-      if subscriptions.wantsGaps, aliases.contains(where: { subscriptions.contains($0) }) {
-        upstream.dedicatedLinks.pushGap(client)
+      if aliases.contains(where: { subscriptions.contains($0) }) {
+        context.subscriberGaps.report(to: client, at: upstream)
       }
     }
-    return isComplete
+    return lagging
   }
 
   /// Whether none of a client's subscription commands is waiting or unconfirmed.

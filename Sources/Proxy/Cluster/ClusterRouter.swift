@@ -37,6 +37,8 @@ final class ClusterRouter: WorkerComponent {
   var delayedClients: [ClientID] = []
   /// The clients that may have listeners for keyspace notifications.
   var keyspaceClients: [ClientID] = []
+  /// The generation in which each shard last served.
+  var servedGenerations: [Int: UInt64] = [:]
   /// When the control plane was last told that the view may be outdated.
   var staleReportMilliseconds = Int64.min / 2
   /// How many parts were examined because of redirects, so that tests can check their cost.

@@ -99,6 +99,7 @@ extension DedicatedLinks {
     if client.pinned.moveDeadlineMilliseconds == nil {
       client.pinned.moveDeadlineMilliseconds = now + configuration.waitMilliseconds
     }
+    context.subscriberGaps.begin(for: client)
     context.waiting.begin(client, .moving)
   }
 
@@ -133,17 +134,12 @@ extension DedicatedLinks {
   private func endMove(_ client: Client) {
     client.pinned.moveDeadlineMilliseconds = nil
     context.meter.notes.subscriberMoved()
-    if client.pinned.subscriptions.wantsGaps { pushGap(client) }
+    // The router must not report a keyspace listener's new connection again.
+    if let lane = client.lane {
+      clients[lane.owner]?.cluster?.keyspace?.connections[upstream.id.index] = client.dedicatedLink
+    }
+    context.subscriberGaps.report(to: client, at: upstream)
     if client.block == .moving { context.waiting.end(client) }
-  }
-
-  func pushGap(_ client: Client) {
-    var message: [UInt8] = []
-    message.writePushHeader(3, client.version)
-    message.writeBulk("message")
-    message.writeBulk(Subscriptions.gapChannel)
-    message.writeBulk("generation \(upstream.view.generation)")
-    message.withUnsafeBytes { context.passPush(client, $0) }
   }
 
   /// Writes a note to the log for all subscribers that have moved, at most once in ten seconds.

@@ -18,6 +18,9 @@ struct Subscriptions {
   private(set) var isComplete = true
   /// Whether they are on a cluster node, which accepts only one hash slot per `SSUBSCRIBE`.
   private var isOnCluster = false
+  /// When the client is closed at the latest, because it may have missed messages. A client that
+  /// ends all its subscriptions before then is waiting for none of them.
+  @Rare var closingMilliseconds: Int64?
 
   var isEmpty: Bool { count + shardCount == 0 }
   var patternCount: Int { patterns.count }
@@ -31,6 +34,14 @@ struct Subscriptions {
   static let gapChannel = Array("__holdfast__:gap".utf8)
 
   var wantsRevocations: Bool { channels.contains(Self.revocationChannel) }
+
+  /// Whether a message that is published on any node of a cluster can match.
+  var receivesFromAllShards: Bool {
+    !patterns.isEmpty
+      || channels.contains {
+        $0 != Self.gapChannel && !SubscriptionName(bytes: $0, isPattern: false).mayMatchKeyspace
+      }
+  }
 
   /// The namespaces whose revocation events the client has selected.
   var namespaceSelectors: [[UInt8]] {

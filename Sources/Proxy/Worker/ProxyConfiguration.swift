@@ -40,6 +40,8 @@ public struct ProxyConfiguration: Sendable {
   /// Whether a client that has sent a blocking pop, such as `BLPOP`, is closed if one of its
   /// replies is lost. Otherwise it gets `UNCERTAIN`.
   public var areLostPopsClosed = true
+  /// Whether a subscriber that may have missed messages is closed, unless it wants gap notices.
+  package var closesSubscribers = false
   /// Whether a read that may have caused the master to hang is retried.
   package var retriesSlowReads = true
   /// Which commands are retried after a lost connection.

@@ -33,22 +33,8 @@ extension Worker {
       cluster.rerouteSubscribers()
       cluster.updateListeners()
     }
-    let hasShardReturned = zip(before, view.shards).contains { old, new in
-      new.isServing && (!old.isServing || old.generation != new.generation)
-    }
-    if hasShardReturned { reportRevocationGaps() }
+    cluster.reportGaps(from: before, to: view.shards)
     runResumeQueue()
-  }
-
-  /// A shard that failed may not have passed its last revocation events to the other nodes. A
-  /// subscriber that is moving to another connection gets its notice when it arrives.
-  private func reportRevocationGaps() {
-    for client in context.clients.all where client.dedicatedLink != nil && client.block != .moving {
-      let subscriptions = client.pinned.subscriptions
-      if subscriptions.wantsRevocations, subscriptions.wantsGaps {
-        client.upstream.dedicatedLinks.pushGap(client)
-      }
-    }
   }
 
   func collectClusterReplies() {

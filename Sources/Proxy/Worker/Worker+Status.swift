@@ -19,6 +19,7 @@ extension Worker {
     !context.waiting.isEmpty || !sessions.backlog.waiters.isEmpty || !locks.exits.isEmpty
       || !authenticator.passwordQueue.isEmpty || context.budget.hasUnfinished
       || context.budget.hasBackpressure || context.drain.isActive
+      || !context.closingSubscribers.isEmpty
       || cluster?.delayedClients.isEmpty == false || cluster?.handovers.pendingView != nil
       || router.upstreams.contains(where: \.needsFrequentTicks)
   }

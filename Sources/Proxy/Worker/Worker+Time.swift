@@ -36,6 +36,7 @@ extension Worker {
     sessions.resumeWaiting()
     locks.settleExits()
     admission.closeExpired()
+    context.subscriberGaps.closeQuietSubscribers()
     if configuration.idleClientMilliseconds > 0 { closeIdleClients() }
     if context.drain.isActive { drainer.endWhatCannotFinish() }
     for upstream in router.upstreams { upstream.tickCleanup() }

@@ -69,7 +69,8 @@ extension WorkerContext {
   /// Gives a client bytes that answer none of its commands, such as a message.
   func passPush(_ client: Client, _ reply: UnsafeRawBufferPointer) {
     guard !Barrier.isOwn(message: reply),
-      !AccessControl(context: self).withholds(reply, from: client)
+      !AccessControl(context: self).withholds(reply, from: client),
+      !subscriberGaps.closes(client, before: reply)
     else { return }
     if reply.first == UInt8(ascii: "-") { countError(reply, to: client) }
     // An invalidation must not overtake the old value, which a client's cache would then keep.

@@ -56,7 +56,8 @@ extension Blueprint {
   func appBundle() throws(SetupError) -> HostBundle {
     var bundle = HostBundle()
     try addSettings(
-      to: &bundle, features: Feature.recommended(for: isCluster ? .cluster : .sentinel))
+      to: &bundle, features: Feature.recommended(for: isCluster ? .cluster : .sentinel),
+      extras: Feature.commonSettings + (isCluster ? [("failover.spreadMasters", "true")] : []))
     bundle.files["\(Self.units)/holdfastd.service.d/servers.conf"] =
       "# The unit itself allows only private networks.\n"
       + "[Service]\nIPAddressAllow=\(hosts.joined(separator: " "))\n"
@@ -64,7 +65,9 @@ extension Blueprint {
   }
 
   /// Adds the file that `holdfast init` would write.
-  private func addSettings(to bundle: inout HostBundle, features: [Feature]) throws(SetupError) {
+  private func addSettings(
+    to bundle: inout HostBundle, features: [Feature], extras: [(key: String, value: String)] = []
+  ) throws(SetupError) {
     func login(_ role: SetupRequest.Role) -> SetupRequest.Login {
       SetupRequest.Login(username: "holdfast", passwordFile: bundle.passwordPath(role))
     }
@@ -77,8 +80,7 @@ extension Blueprint {
       request.sentinel = login(.sentinel)
     }
     let text = ConfigurationText(
-      request: request, target: try Target(request), features: features,
-      extras: isCluster && !features.isEmpty ? [("failover.spreadMasters", "true")] : [],
+      request: request, target: try Target(request), features: features, extras: extras,
       command: "generate")
     bundle.files[bundle.settingsPath] = text.yaml
   }

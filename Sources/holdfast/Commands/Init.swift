@@ -177,6 +177,7 @@ struct Init: AsyncParsableCommand {
     var text = recommendation.choices.map { choice in
       drawing.line("\(choice.isOn ? "on " : "off")  \(choice.text)", indent: 5)
     }.joined()
+    if let note = recommendation.subscriberNote { text += drawing.line("on   \(note)", indent: 5) }
     if let pause = recommendation.pause { text += "\n" + drawing.line(pause, indent: 0) }
     return text.isEmpty ? "" : "\n" + text
   }

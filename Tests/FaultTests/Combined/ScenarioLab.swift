@@ -110,6 +110,7 @@ extension Scenario.Settings {
       "failover.repointReplicas=\(repointsReplicas)",
       "durability.exactlyOnce=\(isExactlyOnce)",
       "failover.slowReads=\(retriesSlowReads ? "retry" : "fail")",
+      "failover.onLostSubscription=\(closesSubscribers ? "close" : "restore")",
       "failover.sessionLeaseMilliseconds=\(sessionLeaseMilliseconds)",
       "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
     if durability != .async {

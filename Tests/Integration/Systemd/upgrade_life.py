@@ -17,7 +17,7 @@ CONFIGURATION = "/etc/holdfast/holdfastd.yaml"
 # What each earlier release rejects.
 NEW_SETTINGS = {"1.1.0": ("failover:\n  sessionLeaseMilliseconds: 5000", "failover:\n  avoidSlowNodes: true",
                           "failover:\n  spreadMasters: true"),
-                "1.2.0": ("sentinel:\n  knowsRenamedCommands: true",)}
+                "1.2.0": ("sentinel:\n  knowsRenamedCommands: true", "failover:\n  onLostSubscription: close")}
 
 
 def start_sentinel():

@@ -205,6 +205,7 @@ extension ProxyConfiguration {
     sparesMax = 2
     isExactlyOnce = settings.isExactlyOnce
     retriesSlowReads = settings.retriesSlowReads
+    closesSubscribers = settings.closesSubscribers
     sessionLeaseMilliseconds = settings.sessionLeaseMilliseconds
     hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
     let timeout = settings.durabilityTimeoutMilliseconds

@@ -33,8 +33,10 @@ package struct AppTraffic: Sendable {
 
   package private(set) var apps: [App] = []
   private(set) var exchanges: [AppExchange] = []
-  /// The tokens of the messages that the subscriber has received.
-  private(set) var messages: Set<Int> = []
+  /// The tokens of the messages that the subscriber has received, each with the number of its
+  /// connections that had been closed by then.
+  private(set) var messages: [Int: Int] = [:]
+  private(set) var closedSubscriptionCount = 0
   /// Replies to no request.
   private(set) var surplusReplies: [RESPValue] = []
   private let waitMilliseconds: Int64
@@ -81,7 +83,7 @@ package struct AppTraffic: Sendable {
     if apps[app].isSubscribed, let parts = reply.elements, parts.first?.text == "message",
       let token = parts.last?.text.flatMap({ Int($0) })
     {
-      messages.insert(token)
+      messages[token] = closedSubscriptionCount
       return
     }
     guard let index = apps[app].pending.first else { return surplusReplies.append(reply) }
@@ -98,7 +100,10 @@ package struct AppTraffic: Sendable {
   /// Records that the daemon has closed the app's connection.
   package mutating func connectionClosed(of app: Int, at now: Int64) {
     // The end of a subscription is recorded as a SUBSCRIBE that got no reply.
-    if apps[app].isSubscribed { _ = send(app, at: now) }
+    if apps[app].isSubscribed {
+      closedSubscriptionCount += 1
+      _ = send(app, at: now)
+    }
     for index in apps[app].pending { exchanges[index].close(at: now) }
     apps[app].pending = []
     apps[app].isSubscribed = false

@@ -45,7 +45,7 @@ extension ScenarioRun {
       guard isSubscriber ? exchange.kind == .publish : exchange.command.app == app else { continue }
       guard let answered = exchange.answered, answered <= round.end else { break }
       if isSubscriber {
-        count += traffic.messages.contains(exchange.command.token) ? 1 : 0
+        count += traffic.messages.keys.contains(exchange.command.token) ? 1 : 0
       } else if !Self.isAnswered(exchange) {
         count = 0
       } else if exchange.succeeded, exchange.kind != .read {

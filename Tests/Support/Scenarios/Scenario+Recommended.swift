@@ -19,6 +19,7 @@ extension Scenario.Settings {
     for feature in Feature.recommended(for: mode.kind) where !omitted.contains(feature) {
       for (key, value) in feature.settings { settings.apply(key, value) }
     }
+    for (key, value) in Feature.commonSettings { settings.apply(key, value) }
     return settings
   }
 
@@ -29,6 +30,7 @@ extension Scenario.Settings {
     case (Feature.hostLoss.key, _, let limit?): hostLossMilliseconds = limit
     case (Feature.slowNodes.key, "true", _): avoidsSlowNodes = true
     case (Feature.exactlyOnce.key, "true", _): isExactlyOnce = true
+    case ("failover.onLostSubscription", "close", _): closesSubscribers = true
     case ("failover.slowReads", "fail", _): retriesSlowReads = false
     case ("failover.sessionLeaseMilliseconds", _, let length?): sessionLeaseMilliseconds = length
     case (Feature.durability.key, "replicated", _): durability = .allReplicas

@@ -48,6 +48,7 @@ extension Scenario {
     package internal(set) var sessionLeaseMilliseconds: Int64 = 0
     package internal(set) var repointsReplicas = false
     package internal(set) var avoidsSlowNodes = false
+    package internal(set) var closesSubscribers = false
 
     static func drawn(_ mode: Mode, _ random: inout SeededGenerator) -> Self {
       let replicas: Int = random.pick(mode == .cluster ? [0, 1, 1, 1, 2, 2, 2] : [1, 2, 2])
@@ -81,6 +82,7 @@ extension Scenario {
         + "rewrites \(rewrites), wait \(waitMilliseconds) ms"
         + (usesFastFailover ? ", fast failover" : "") + (repointsReplicas ? ", repointing" : "")
         + hostLoss + (avoidsSlowNodes ? ", slow nodes avoided" : "")
+        + (closesSubscribers ? ", subscribers closed" : "")
     }
   }
 }

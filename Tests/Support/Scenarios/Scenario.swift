@@ -40,6 +40,7 @@ package struct Scenario: Sendable, CustomStringConvertible {
     switch setup {
     case .recommended: settings = .recommended(for: mode)
     case .drawn(let usesInSyncSet, let detectsHostLoss):
+      settings.closesSubscribers = !seed.isMultiple(of: 2)
       if usesInSyncSet { settings.useInSyncSet(seed: seed) }
       if detectsHostLoss { settings.detectHostLoss() }
     }

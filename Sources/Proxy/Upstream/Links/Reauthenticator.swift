@@ -113,9 +113,7 @@ struct Reauthenticator: UpstreamComponent {
     } else if isLast, let attempt = link.reauthentication {
       _ = link.queue.takeReply()
       (link.credentials, link.reauthentication) = (attempt.credentials, nil)
-      if attempt.mayMissMessages, client.pinned.subscriptions.wantsGaps {
-        upstream.dedicatedLinks.pushGap(client)
-      }
+      if attempt.mayMissMessages { context.subscriberGaps.report(to: client, at: upstream) }
     } else if reply.first != UInt8(ascii: "+"), !client.hasListener(for: reply),
       Subscriptions.Confirmation(reply, limits: configuration.replyLimits) == nil
     {

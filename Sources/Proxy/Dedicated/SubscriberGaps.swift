@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import Failover
+import RESP
+
+/// Lets a subscriber know that it may have missed messages: by a notice if it has asked for one, or
+/// else, with ``ProxyConfiguration/closesSubscribers``, by closing its connection.
+///
+/// The connection is closed in place of the next message, or after a quiet period. Celery rereads
+/// its results before it subscribes again, and misses one that is published in between. Closing
+/// immediately would put that moment just where the writes that waited for the master arrive.
+struct SubscriberGaps: WorkerComponent {
+  let context: WorkerContext
+
+  static let quietMilliseconds: Int64 = 1_500
+
+  /// Messages may be missed from now until ``report(to:at:)``.
+  func begin(for client: Client) {
+    if mustClose(client) { client.pinned.subscriptions.closingMilliseconds = .max }
+  }
+
+  /// Messages may have been missed, and the subscriptions work again. A keyspace listener's gap is
+  /// its owner's.
+  func report(to subscriber: Client, at upstream: Upstream) {
+    guard let client = clients[subscriber.lane?.owner ?? subscriber.id] else { return }
+    if client.pinned.subscriptions.wantsGaps {
+      client.pinned.subscriptions.closingMilliseconds = nil
+      return pushNotice(to: client, generation: upstream.view.generation)
+    }
+    let earlier = client.pinned.subscriptions.closingMilliseconds
+    guard earlier != nil || mustClose(client) else { return }
+    client.pinned.subscriptions.closingMilliseconds = min(
+      earlier ?? .max, now + Self.quietMilliseconds)
+    context.closingSubscribers.insert(client.id)
+  }
+
+  /// Closes a client instead of passing it a message that follows a gap. Returns whether it did.
+  func closes(_ client: Client, before push: UnsafeRawBufferPointer) -> Bool {
+    // "*4\r\n$8\r\npmessage\r\n" is the longest beginning of a message.
+    guard client.pinned.subscriptions.closingMilliseconds != nil,
+      String(decoding: push.prefix(18), as: UTF8.self).contains("message\r\n")
+    else { return false }
+    context.finish(client)
+    return true
+  }
+
+  func closeQuietSubscribers() {
+    guard !context.closingSubscribers.isEmpty else { return }
+    var remaining: Set<ClientID> = []
+    for client in clients.all where context.closingSubscribers.contains(client.id) {
+      guard let deadline = client.pinned.subscriptions.closingMilliseconds else { continue }
+      if deadline <= now { context.finish(client) } else { remaining.insert(client.id) }
+    }
+    context.closingSubscribers = remaining
+  }
+
+  private func mustClose(_ client: Client) -> Bool {
+    configuration.closesSubscribers && client.lane == nil && !client.pinned.subscriptions.isEmpty
+      && !client.pinned.subscriptions.wantsGaps
+  }
+
+  private func pushNotice(to client: Client, generation: UInt64) {
+    var message: [UInt8] = []
+    message.writePushHeader(3, client.version)
+    message.writeBulk("message")
+    message.writeBulk(Subscriptions.gapChannel)
+    message.writeBulk("generation \(generation)")
+    message.withUnsafeBytes { context.passPush(client, $0) }
+  }
+}
+
+extension WorkerContext {
+  var subscriberGaps: SubscriberGaps { SubscriberGaps(context: self) }
+}
