@@ -94,6 +94,17 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test(arguments: ["/1.celery.pidbox", "{celery}/0.celeryev/worker.*"])
+  func aCeleryWorkerStaysConnected(pattern: String) {
+    let master = FakeMaster()
+    let rig = Rig.serving(master) { $0.closesSubscribers = true }
+    let worker = subscribed(rig, "PSUBSCRIBE \(pattern)")
+    let other = subscribed(rig, "PSUBSCRIBE \(pattern)", "SUBSCRIBE x")
+    rig.cut(master)
+    rig.advance(Self.quiet + 200)
+    #expect(!worker.isClosed && other.isClosed)
+  }
+
   @Test func aMovedSlotIsAGap() {
     let cluster = FakeCluster { $0.closesSubscribers = true }
     let client = subscribed(cluster.rig, "SSUBSCRIBE {a}")

@@ -55,7 +55,17 @@ struct SubscriberGaps: WorkerComponent {
 
   private func mustClose(_ client: Client) -> Bool {
     configuration.closesSubscribers && client.lane == nil && !client.pinned.subscriptions.isEmpty
-      && !client.pinned.subscriptions.wantsGaps
+      && !client.pinned.subscriptions.wantsGaps && !isCeleryWorker(client.pinned.subscriptions)
+  }
+
+  /// A Celery worker that loses its connection for control commands or events drops its other
+  /// connections too, and with them any job that it has just popped. It would reread nothing.
+  private func isCeleryWorker(_ subscriptions: Subscriptions) -> Bool {
+    subscriptions.shardChannels.isEmpty
+      && subscriptions.names.allSatisfy {
+        let name = String(decoding: $0.bytes, as: UTF8.self)
+        return name.hasSuffix(".pidbox") || name.hasSuffix("celeryev/worker.*")
+      }
   }
 
   private func pushNotice(to client: Client, generation: UInt64) {
