@@ -23,6 +23,7 @@ package struct MasterPlacement: Sendable {
     var master: PlacementFacts.Node
     var changedAt: Int64 = .min / 2
     var flapping = FlappingLimit()
+    var outcome = MoveOutcome()
   }
 
   /// One to promote, and one to confirm writes while the old master is left out.
@@ -64,7 +65,10 @@ package struct MasterPlacement: Sendable {
       if history.master.address != shard.master.address {
         history.changedAt = now
         let wasSlow = facts.speeds.slow.contains(history.master.address)
-        if wasSlow { history.flapping.record(at: now) }
+        if wasSlow {
+          history.flapping.record(at: now)
+          history.outcome.replaced(slowMaster: history.master.address, at: now)
+        }
         if shard.wasHandedOver, !wasSlow {
           vacated.handedOver(history.master, now: now)
         } else {
@@ -72,6 +76,8 @@ package struct MasterPlacement: Sendable {
         }
       }
       history.master = shard.master
+      let isSlow = facts.speeds.slow.contains(shard.master.address)
+      history.outcome.observe(master: shard.master.address, isSlow: isSlow, at: now)
       histories[shard.id] = history
     }
     vacated.update(facts, now: now)
@@ -81,7 +87,7 @@ package struct MasterPlacement: Sendable {
   {
     guard facts.speeds.slow.contains(shard.master.address), let history = histories[shard.id],
       now - history.changedAt >= Self.cooldownMilliseconds,
-      history.flapping.obstacle(at: now) == nil
+      history.flapping.obstacle(at: now) == nil, !history.outcome.isFutile
     else { return nil }
     let candidates = shard.replicas.filter(\.isPromotable)
     let healthy: [NodeAddress] = candidates.filter(\.isReady).map(\.address).filter {

@@ -179,7 +179,20 @@ private struct PlacementSite {
     #expect(site.attempts.isEmpty)
   }
 
-  @Test(arguments: [(true, 2), (false, SwitchoverTurn.attemptsMax)])
+  @Test(arguments: [false, true]) func aFutileMoveIsRepeatedOnlyAfterALongCalm(isCluster: Bool) {
+    var site = PlacementSite(isCluster: isCluster)
+    site.daemons = [MasterPlacement(avoidsSlowMasters: true, spreadsMasters: false)]
+    site.run(seconds: 1)
+    for (calm, count) in [(0, 1), (40, 1), (500, 1), (500, 1), (610, 2)] {
+      site.facts.speeds.slow = []
+      site.run(seconds: calm)
+      site.facts.speeds.slow = [site.facts.shards[0].master.address]
+      site.run(seconds: 40)
+      #expect(site.attempts.count == count)
+    }
+  }
+
+  @Test(arguments: [(true, 1), (false, SwitchoverTurn.attemptsMax)])
   func slownessThatFollowsTheMasterCausesFewAttempts(isWorking: Bool, count: Int) {
     var site = PlacementSite(isCluster: false)
     site.isWorking = isWorking

@@ -13,6 +13,7 @@ import guarded_starts
 import host_faults
 import slow_replicas
 import switchovers
+import traffic_peaks
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
@@ -161,6 +162,8 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
         yield name, case
         yield f"control, {name} without avoidance", replace(
             case, init_options=("--no-avoid-slow-nodes",), control_symptom=slow_replicas.AWAITED)
+    for load in traffic_peaks.LOADS:
+        yield f"traffic peak, {load}", Case(partial(traffic_peaks.check, load), plain)
     yield "lost master", Case(lost_master, plain)
     yield "lost master, TLS and ACLs", Case(lost_master, secured)
     yield "lost master, asynchronous", Case(partial(lost_master, is_durable=False), small, NO_DURABILITY)
