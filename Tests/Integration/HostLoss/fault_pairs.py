@@ -77,7 +77,8 @@ def _start_apps(lab: HostLab, settings: list[str], plan: Plan) -> list[App]:
         _place(lab, plan.placement)
         settings = [*settings, f"failover.spreadMasters={str(plan.spreads_masters).lower()}"]
     apps = [App(lab, settings) for _ in range(2)]
-    for app in apps:
+    for app, neighbor in zip(apps, reversed(apps), strict=True):
+        app.publish_to(neighbor)
         app.start_writing()
     wait_for_writes(apps, CALM_SECONDS)
     return apps
@@ -127,7 +128,7 @@ def restart_without_a_majority(lab: HostLab, settings: list[str]) -> Symptoms:
         return sibling in masters_on(lab, sibling.host)
 
     # The sibling's link lasts until repl-timeout, and the guard waits for an election after that.
-    poll("the guard's decision", lambda: "TAKEOVER" in lab.log_of(guards._names[waiting]) or is_promoted(), 0.5, RECOVERY_SECONDS)
+    poll("the guard's decision", lambda: "TAKEOVER" in guards.log_of(replica) or is_promoted(), 0.5, RECOVERY_SECONDS)
     if is_promoted():
         guards.finish(waiting)
         lab.launch(replica)
