@@ -25,6 +25,10 @@ package struct NodeSpeeds: Sendable, Equatable {
 
   /// The replicas that some host's writes may not have waited for.
   package var possiblyAvoided: Set<NodeAddress> { avoided.union(suspected) }
+
+  package func mayBeSick(_ node: NodeAddress) -> Bool {
+    possiblyAvoided.contains(node) || lossy.contains(node)
+  }
 }
 
 extension MasterView {

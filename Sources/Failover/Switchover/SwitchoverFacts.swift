@@ -63,14 +63,18 @@ package struct SwitchoverFacts: Sendable {
     (self.address, self.master, self.leader) = (address, master, leader)
   }
 
-  /// The sentinels that can lead, in an order that daemons and guards share, because two leaders
-  /// may promote two nodes. The master's host comes last: it may be sick or about to stop, and a
-  /// failover dies with its leader.
-  package static func leaders(among polls: [SentinelPoll], mastersHost names: Set<String>)
-    -> [SentinelPoll]
-  {
+  /// The sentinels that can lead, in an order that all hosts share, because two leaders may promote
+  /// two nodes.
+  ///
+  /// - Parameter isHostHealthy: Whether the master's host is neither slow nor about to stop. It then
+  ///   comes first, because a leader that is cut off together with the selected replica completes
+  ///   its failover alone, and overrules the other sentinels when it returns. Otherwise it comes
+  ///   last, because a failover dies with its leader.
+  package static func leaders(
+    among polls: [SentinelPoll], mastersHost names: Set<String>, isHostHealthy: Bool = false
+  ) -> [SentinelPoll] {
     func rank(_ poll: SentinelPoll) -> (Int, String) {
-      (names.contains(poll.address.host) ? 1 : 0, poll.id)
+      (names.contains(poll.address.host) == isHostHealthy ? 0 : 1, poll.id)
     }
     let newest: UInt64? = polls.compactMap(\.record?.configEpoch).max()
     return polls.filter { poll in

@@ -50,15 +50,21 @@ extension SentinelHandover {
       await giveBack(&others)
       throw error
     }
-    if let identity = try? await site.nodeLinks.reach(promoted).node.identity, isPromoted(identity)
-    {
-      // Paused writes then get READONLY.
-      _ = try? await master.ask(
-        [Self.replicaOf(promoted)] + (freeze == .held ? [["CLIENT", "UNPAUSE"]] : []))
+    if let identity = await demote(inFavorOf: promoted) {
       if !others.areRepointed { _ = await repoint(to: promoted, identity) }
       if purpose != .nodeStop { try await completeDemotion() }
     }
     return promoted
+  }
+
+  /// Returns the promoted node's report; nil if it is not a master, and nothing was changed.
+  private func demote(inFavorOf node: NodeAddress) async -> NodeIdentity? {
+    guard let identity = try? await site.nodeLinks.reach(node).node.identity, isPromoted(identity)
+    else { return nil }
+    // Paused writes then get READONLY.
+    _ = try? await master.ask(
+      [Self.replicaOf(node)] + (freeze == .held ? [["CLIENT", "UNPAUSE"]] : []))
+    return identity
   }
 
   private mutating func awaitPromotion(
@@ -88,6 +94,12 @@ extension SentinelHandover {
           await giveBack(&others)
         } else if let selected = poll.replicas?.first(where: { $0.flags.contains(.promoted) }) {
           await move(&others, to: selected.address)
+          // With a short timeout, the master would otherwise resume and get ahead of its successor.
+          if others.areRepointed, let times = writePause, !times.isRenewable,
+            times.isExpiring(at: now), await demote(inFavorOf: selected.address) != nil
+          {
+            writePause = nil
+          }
         }
       } else if let promoted = await confirmedMaster(leaderNames: poll?.master) {
         return promoted

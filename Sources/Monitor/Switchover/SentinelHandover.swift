@@ -19,6 +19,8 @@ package struct SentinelHandover: Sendable {
     let sentinelLinks: ServerLinks
     /// The names of the master's host.
     package var mastersHost: Set<String>
+    /// See `SwitchoverFacts.leaders`.
+    var isHostHealthy = false
 
     package init(
       masterName: String, master: NodeAddress, sentinels: [NodeAddress], nodeLinks: ServerLinks,
@@ -51,7 +53,7 @@ package struct SentinelHandover: Sendable {
   private let otherSentinels: [NodeAddress: ServerLink]
   let replicas: [NodeAddress: ServerLink]
   package var facts: SwitchoverFacts
-  private(set) var writePause: WritePause?
+  var writePause: WritePause?
   /// How long reading the sentinels and the replicas took before the pause.
   private var roundMilliseconds: Int64 = 0
 
@@ -72,8 +74,10 @@ package struct SentinelHandover: Sendable {
       site.master, after: Self.trials + [["EXISTS", StampKey.name]])
     let sentinels = await answers(of: site.sentinels) { try await Sentinel($0, site) }
     let polls: [SentinelPoll] = site.sentinels.compactMap { sentinels[$0]?.poll }
-    let able: [Sentinel] = SwitchoverFacts.leaders(among: polls, mastersHost: site.mastersHost)
-      .compactMap { sentinels[$0.address] }
+    let able: [Sentinel] = SwitchoverFacts.leaders(
+      among: polls, mastersHost: site.mastersHost, isHostHealthy: site.isHostHealthy
+    )
+    .compactMap { sentinels[$0.address] }
     guard let chosen = able.first(where: { $0.denial == nil }) else {
       let lack = polls.isEmpty ? "no sentinel is reachable" : "no sentinel can promote a replica"
       throw FailoverRefusal(able.first?.denial ?? lack, isFinal: true)

@@ -47,9 +47,10 @@ extension TopologyMonitor {
     // A sentinel on a slow master's host would only delay the others.
     let remote = all.filter { $0.host != master.host }
     let areRemoteEnough = purpose == .automatic && 2 * remote.count > status.sentinelsKnown
-    let site = SentinelHandover.Site(
+    var site = SentinelHandover.Site(
       masterName: name, master: master, sentinels: areRemoteEnough ? remote : all,
       nodeLinks: nodeLinks, sentinelLinks: sentinelLinks)
+    site.isHostHealthy = purpose != .automatic && !nodeSpeeds.mayBeSick(master)
     var handover = try await SentinelHandover(site, purpose: purpose)
     handover.facts.areWritesReplicated = configuration.areWritesReplicated()
     handover.facts.avoidsSlowNodes = configuration.avoidsSlowNodes

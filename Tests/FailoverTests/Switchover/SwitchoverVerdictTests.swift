@@ -157,5 +157,7 @@ import Testing
     polls[3].replicas = []
     let leaders = SwitchoverFacts.leaders(among: polls.reversed(), mastersHost: ["a"])
     #expect(leaders.map(\.id) == ["e", "f", "a"])
+    let planned = SwitchoverFacts.leaders(among: polls, mastersHost: ["f"], isHostHealthy: true)
+    #expect(planned.map(\.id) == ["f", "a", "e"])
   }
 }

@@ -97,6 +97,7 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "older ACL and the guard", Case(switchovers.guard_without_unpause, setup)
     yield "lagging replica", Case(switchovers.lagging_replica, setup)
     yield "killed selected replica", Case(partial(switchovers.lost_successor, is_promoted=False), timed)
+    yield "returning leader", Case(switchovers.returning_leader, timed)
     for name, loses_host in ("killed leader", False), ("lost host of the leader", True):
         yield name, Case(partial(switchovers.lost_leader, loses_host=loses_host), timed)
     for name, kills_master in ("master", True), ("daemon", False):

@@ -245,15 +245,37 @@ def lost_leader(lab: HostLab, settings: list[str], loses_host: bool) -> Symptoms
     As after a plain failover, writes wait until the other sentinels revert that promotion, within two polls of 10 s.
     They would take at least 25 s to replace an old master that had been demoted.
     """
-    apps, began, leader = start_apps(lab, settings, settings), time.monotonic(), lab.sentinels[-1]
+    apps, began = start_apps(lab, settings, settings), time.monotonic()
     lab.start_switchover("--now")
+    leader = _leader(lab)
     poll("the early cutover", lambda: all("(generation 2)" in lab.log_of(app.name) for app in apps), 0.005)
     leader.process.send_signal(signal.SIGSTOP)
     if loses_host:
         lab.isolate(leader.host)
     leader.kill()
-    expect("+try-failover" in lab.log_of(leader.name), "another sentinel has led the failover")
     return _resumes(lab, apps, began, 24)
+
+
+def returning_leader(lab: HostLab, settings: list[str]) -> Symptoms:
+    """The leader's host leaves the network and keeps running. It must not complete its failover alone."""
+    # Of the replicas' hosts, the last has the sentinel with the lowest ID.
+    lab.nodes[-1].configure({"replica-priority": 1})
+    lab.set_sentinel_polling(info_milliseconds=1000)
+    apps = start_apps(lab, settings, settings)
+    lab.set_sentinel_polling()
+    lab.start_switchover("--now")
+    lab.isolate(_leader(lab).host)
+    wait_for_writes(apps, CALM_SECONDS, 90)
+    wait_for_writes(apps, CALM_SECONDS)
+    lab.heal()
+    lab.settled_masters()
+    wait_for_writes(apps, CALM_SECONDS)
+    return oracle.symptoms(stop_and_check(lab, apps), [], crashes=1)
+
+
+def _leader(lab: HostLab) -> Server:
+    return poll("a leader", lambda: next(
+        (each for each in lab.sentinels if "+try-failover" in lab.log_of(each.name, 100)), None), 0.005)
 
 
 def _selected(lab: HostLab) -> Server:
