@@ -321,8 +321,8 @@ let package = Package(
     .testTarget(
       name: "OperatorTests",
       dependencies: [
-        "Doctor", "Failover", "holdfast", "Migration", "RESP", "ServerGuard", "Sessions",
-        "Settings", "Setup", "TestSupport", "Wording",
+        "Doctor", "Failover", "Gateway", "holdfast", "Migration", "Monitor", "Proxy", "RESP",
+        "ServerGuard", "Sessions", "Settings", "Setup", "TestSupport", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),

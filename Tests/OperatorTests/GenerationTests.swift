@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import Foundation
+import Gateway
+import Proxy
 import Settings
 import TestSupport
 import Testing

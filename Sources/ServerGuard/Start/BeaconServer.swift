@@ -8,14 +8,17 @@ import RESP
 /// Serves a ``Beacon`` on the node's own ports, which the other hosts can already reach, until the
 /// process exits. Any other request closes its connection, so the node still looks down.
 final class BeaconServer {
-  private let reply = NIOLockedValueBox(ByteBuffer())
+  private let reply = NIOLockedValueBox((bytes: ByteBuffer(), end: NIODeadline.distantFuture))
   private var bound: Set<SocketAddress> = []
 
   /// Can be called repeatedly, for example until an address is assigned to the host.
-  func serve(_ beacon: Beacon, for node: NodeFile) async throws {
+  ///
+  /// - Parameter lifetime: After this time, the node is silent until the next call.
+  func serve(_ beacon: Beacon, for node: NodeFile, lifetime: Duration? = nil) async throws {
     var bytes: [UInt8] = []
     bytes.write(beacon.reply, .two)
-    reply.withLockedValue { $0 = ByteBuffer(bytes: bytes) }
+    let end: NIODeadline = lifetime.map { .now() + TimeAmount($0) } ?? .distantFuture
+    reply.withLockedValue { $0 = (ByteBuffer(bytes: bytes), end) }
     var failure: GuardError?
     for (port, usesTLS) in node.ports {
       for (host, isOptional) in node.boundHosts {
@@ -37,10 +40,12 @@ final class BeaconServer {
     var bootstrap = ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
       .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
       .childChannelInitializer { [reply] channel in
-        channel.eventLoop.makeCompletedFuture {
+        let (bytes, end) = reply.withLockedValue { $0 }
+        guard .now() < end else { return channel.close() }
+        return channel.eventLoop.makeCompletedFuture {
           let pipeline = channel.pipeline.syncOperations
           if let tls { try pipeline.addHandler(NIOSSLServerHandler(context: tls)) }
-          try pipeline.addHandler(Responder(reply: reply.withLockedValue { $0 }))
+          try pipeline.addHandler(Responder(reply: bytes))
           channel.eventLoop.scheduleTask(in: .seconds(2)) { channel.close(promise: nil) }
         }
       }

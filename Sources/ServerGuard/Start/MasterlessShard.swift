@@ -38,7 +38,7 @@ struct MasterlessShard {
   var silent: [NodeAddress] { nodes(where: \.isMissing) }
   var promotable: [NodeAddress] { nodes { _ in true }.filter { !unpromotable.contains($0) } }
   private var isMasterYielding: Bool { peers[master]?.isYielding == true }
-  /// These nodes are only slow, so the wait for them has no limit.
+  /// These nodes are only slow. Their own guards limit the wait, by falling silent.
   private var reading: [NodeAddress] { nodes { $0.beacon?.stage == .reading } }
 
   func beacon(_ disk: DiskState, _ stage: Beacon.Stage) -> Beacon {

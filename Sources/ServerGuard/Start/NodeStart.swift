@@ -8,6 +8,8 @@ import Wording
 final class NodeStart {
   /// How long a node without its cluster state waits for any other node to answer.
   private static let clusterTime = Duration.seconds(60)
+  private static let readingTime = Duration.seconds(15)
+  private static let readBytesPerSecondMin = 2_000_000
 
   private let nodeGuard: NodeGuard
   private let node: NodeFile
@@ -136,7 +138,13 @@ final class NodeStart {
   ) async {
     isListening = isListening || shard.mayListen(after: began.duration(to: .now))
     guard isListening else { return }
-    do { try await server.serve(shard.beacon(disk, stage), for: files.node) } catch {
+    // The others wait for a reading guard, so one whose disk hangs must fall silent.
+    let lifetime: Duration? =
+      stage == .reading
+      ? Self.readingTime + .seconds(files.byteCount / Self.readBytesPerSecondMin) : nil
+    do {
+      try await server.serve(shard.beacon(disk, stage), for: files.node, lifetime: lifetime)
+    } catch {
       warn("\(error)")
     }
   }

@@ -7,6 +7,8 @@
 struct StartRecord: Equatable {
   /// A shorter run is no success, and a shorter series of failures may be transient.
   private static let settlingMilliseconds: Int64 = 10_000
+  /// A node that has run for longer has served, even if it has had nothing to save.
+  private static let loadMillisecondsMax: Int64 = 1_800_000
 
   private(set) var count: Int64 = 1
   /// The times of the first and the last start, in milliseconds since 1970.
@@ -24,8 +26,9 @@ struct StartRecord: Equatable {
   /// Returns the failed starts as of the guard's next run; nil if the last start came up, or if a
   /// reboot may have interrupted it.
   func failures(at now: Int64, fingerprint: Int64, bootedAt boot: Int64) -> Self? {
-    let hasFailed = fingerprint == self.fingerprint || now - last < Self.settlingMilliseconds
-    guard hasFailed, first >= boot, last <= now else { return nil }
+    let limit =
+      fingerprint == self.fingerprint ? Self.loadMillisecondsMax : Self.settlingMilliseconds
+    guard now - last < limit, first >= boot, last <= now else { return nil }
     var failures = self
     (failures.last, failures.fingerprint) = (now, fingerprint)
     return failures

@@ -149,6 +149,7 @@ import Testing
     #expect(second.failures(at: 92_000, fingerprint: 8, bootedAt: 0)?.isPersistent == true)
     #expect(second.failures(at: 180_000, fingerprint: 8, bootedAt: 0) == nil)
     #expect(second.failures(at: 180_000, fingerprint: 7, bootedAt: 170_000) == nil)
+    #expect(second.failures(at: 86_400_000, fingerprint: 7, bootedAt: 0) == nil)
     #expect(StartRecord(text: "\(Int64.max) 1 1 1") == nil)
   }
 
