@@ -291,6 +291,8 @@ public struct NodeIdentity: Hashable, Sendable {
   /// For a replica, `replica-priority` and `replica-announced`.
   package var priority = 100
   package var isAnnounced = true
+  /// For a replica, whether its link has been down for ten seconds, or has never been up.
+  package var isLinkLongDown = false
   /// Its uptime when the probe's connection was opened, in milliseconds.
   package var uptimeMilliseconds: Int64 = 0
   /// For a master that replaced another process at the same address, the data it started with.

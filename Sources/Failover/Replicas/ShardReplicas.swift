@@ -11,7 +11,7 @@
 /// masters confirms that it was not promoted. A slow one is left out while it stays connected.
 ///
 /// A host with most of the masters can hold an election alone when it is cut off, and its replica
-/// then has no rival. So that replica is left out only while it cannot stand for election.
+/// then has no rival. So writes wait for that replica, unless it is down or out of service.
 struct ShardReplicas: Sendable, Equatable {
   private struct Member: Equatable {
     var address: NodeAddress?
@@ -53,7 +53,7 @@ struct ShardReplicas: Sendable, Equatable {
         isDetached: follower.isMaster || isChained(follower))
       member.isOnCrowdedHost =
         crowdedHost.map { $0 == follower.address?.host && $0 != master.address?.host } ?? false
-      if member.isOnCrowdedHost, !Self.isResynchronizing(follower, from: master, probes) {
+      if member.isOnCrowdedHost, !Self.isOutOfService(follower, from: master, probes) {
         return member
       }
       member.isDetached = member.isDetached || node.map(Self.isDetached) == true
@@ -75,15 +75,17 @@ struct ShardReplicas: Sendable, Equatable {
     node.isDetachedReplica || node.isMaster && node.offset == 0 && node.secondOffset < 0
   }
 
-  /// Whether a replica is loading, is receiving a snapshot, or has none of its master's history.
-  private static func isResynchronizing(
+  /// Whether a replica needs a full resync, or has had no link for longer than its host would take
+  /// to elect it in a partition.
+  private static func isOutOfService(
     _ replica: ClusterMember, from master: ClusterMember, _ probes: ClusterProbes
   ) -> Bool {
     if case .failed(let failure) = probes.result(at: replica.address) { return failure.isLoading }
     guard let node = probes.identity(of: replica), let source = probes.identity(of: master) else {
       return false
     }
-    return ![source.replicationID, source.secondReplicationID].contains(node.replicationID)
+    return node.isLinkLongDown
+      || ![source.replicationID, source.secondReplicationID].contains(node.replicationID)
       || source.replicas.contains { $0.address == replica.address && !$0.hasAcknowledged }
   }
 

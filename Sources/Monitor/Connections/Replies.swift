@@ -218,6 +218,8 @@ extension NodeIdentity {
   private mutating func readReplica(_ info: RESPValue) {
     offset = info.infoField("slave_repl_offset").flatMap { UInt64($0) } ?? 0
     isLinkedToMaster = info.infoField("master_link_status") == "up"
+    let downSeconds = info.infoField("master_link_down_since_seconds").flatMap { Int64($0) }
+    isLinkLongDown = downSeconds.map { !(0..<10).contains($0) } ?? false
     isAnnounced = info.infoField("replica_announced") != "0"
     priority = info.infoField("slave_priority").flatMap { Int($0) } ?? priority
     if let host = info.infoField("master_host"), let port = info.infoField("master_port") {
