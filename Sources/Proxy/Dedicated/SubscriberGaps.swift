@@ -15,7 +15,9 @@ struct SubscriberGaps: WorkerComponent {
 
   /// Messages may be missed from now until ``report(to:at:)``.
   func begin(for client: Client) {
-    if mustClose(client) { client.pinned.subscriptions.closingMilliseconds = .max }
+    guard mustClose(client) else { return }
+    client.pinned.subscriptions.isClosing = true
+    context.closingSubscribers[client.id] = nil
   }
 
   /// Messages may have been missed, and the subscriptions work again. A keyspace listener's gap is
@@ -23,20 +25,19 @@ struct SubscriberGaps: WorkerComponent {
   func report(to subscriber: Client, at upstream: Upstream) {
     guard let client = clients[subscriber.lane?.owner ?? subscriber.id] else { return }
     if client.pinned.subscriptions.wantsGaps {
-      client.pinned.subscriptions.closingMilliseconds = nil
+      client.pinned.subscriptions.isClosing = false
       return pushNotice(to: client, generation: upstream.view.generation)
     }
-    let earlier = client.pinned.subscriptions.closingMilliseconds
-    guard earlier != nil || mustClose(client) else { return }
-    client.pinned.subscriptions.closingMilliseconds = min(
-      earlier ?? .max, now + Self.quietMilliseconds)
-    context.closingSubscribers.insert(client.id)
+    guard client.pinned.subscriptions.isClosing || mustClose(client) else { return }
+    client.pinned.subscriptions.isClosing = true
+    context.closingSubscribers[client.id] =
+      context.closingSubscribers[client.id] ?? now + Self.quietMilliseconds
   }
 
   /// Closes a client instead of passing it a message that follows a gap. Returns whether it did.
   func closes(_ client: Client, before push: UnsafeRawBufferPointer) -> Bool {
     // "*4\r\n$8\r\npmessage\r\n" is the longest beginning of a message.
-    guard client.pinned.subscriptions.closingMilliseconds != nil,
+    guard client.pinned.subscriptions.isClosing,
       String(decoding: push.prefix(18), as: UTF8.self).contains("message\r\n")
     else { return false }
     context.finish(client)
@@ -45,10 +46,10 @@ struct SubscriberGaps: WorkerComponent {
 
   func closeQuietSubscribers() {
     guard !context.closingSubscribers.isEmpty else { return }
-    var remaining: Set<ClientID> = []
-    for client in clients.all where context.closingSubscribers.contains(client.id) {
-      guard let deadline = client.pinned.subscriptions.closingMilliseconds else { continue }
-      if deadline <= now { context.finish(client) } else { remaining.insert(client.id) }
+    var remaining: [ClientID: Int64] = [:]
+    for client in clients.all where client.pinned.subscriptions.isClosing {
+      guard let deadline = context.closingSubscribers[client.id] else { continue }
+      if deadline <= now { context.finish(client) } else { remaining[client.id] = deadline }
     }
     context.closingSubscribers = remaining
   }

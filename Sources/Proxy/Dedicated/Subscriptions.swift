@@ -18,9 +18,9 @@ struct Subscriptions {
   private(set) var isComplete = true
   /// Whether they are on a cluster node, which accepts only one hash slot per `SSUBSCRIBE`.
   private var isOnCluster = false
-  /// When the client is closed at the latest, because it may have missed messages. A client that
-  /// ends all its subscriptions before then is waiting for none of them.
-  @Rare var closingMilliseconds: Int64?
+  /// Whether the client is to be closed, because it may have missed messages. A client that ends
+  /// all its subscriptions first is waiting for none of them.
+  var isClosing = false
 
   var isEmpty: Bool { count + shardCount == 0 }
   var patternCount: Int { patterns.count }

@@ -13,8 +13,8 @@ final class WorkerContext {
   var budget = Budget()
   var waiting = Waiting()
   var drain = DrainState()
-  /// The clients that ``SubscriberGaps`` closes after a quiet period.
-  var closingSubscribers: Set<ClientID> = []
+  /// The clients that ``SubscriberGaps`` closes after a quiet period, and when that ends.
+  var closingSubscribers: [ClientID: Int64] = [:]
   /// Whether any upstream's ``GroupCommit`` is delaying writes.
   var isDelayingWrites = false
   var outbox = Outbox()
