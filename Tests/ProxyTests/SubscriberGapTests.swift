@@ -5,8 +5,8 @@ import Testing
 
 @testable import Proxy
 
-/// The rule: with `failover.onLostSubscription: close`, a subscriber gets each message, a gap notice
-/// or a closed connection.
+/// The rule: with `failover.onLostSubscription: close`, a subscriber gets each message, a gap
+/// notice or a closed connection.
 @Suite struct SubscriberGapTests {
   private static let quiet = SubscriberGaps.quietMilliseconds + 200
   private static let keyspace = "__keyevent@0__:del"

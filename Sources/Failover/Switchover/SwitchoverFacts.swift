@@ -66,10 +66,10 @@ package struct SwitchoverFacts: Sendable {
   /// The sentinels that can lead, in an order that all hosts share, because two leaders may promote
   /// two nodes.
   ///
-  /// - Parameter isHostHealthy: Whether the master's host is neither slow nor about to stop. It then
-  ///   comes first, because a leader that is cut off together with the selected replica completes
-  ///   its failover alone, and overrules the other sentinels when it returns. Otherwise it comes
-  ///   last, because a failover dies with its leader.
+  /// - Parameter isHostHealthy: Whether the master's host is neither slow nor about to stop. It
+  ///   then comes first, because a leader that is cut off together with the selected replica
+  ///   completes its failover alone, and overrules the other sentinels when it returns. Otherwise
+  ///   it comes last, because a failover dies with its leader.
   package static func leaders(
     among polls: [SentinelPoll], mastersHost names: Set<String>, isHostHealthy: Bool = false
   ) -> [SentinelPoll] {
@@ -100,8 +100,8 @@ package struct SwitchoverFacts: Sendable {
   }
 
   /// Whether the failover starts only once every candidate has the paused master's offset. That is
-  /// required if writes may be confirmed without a slow replica. But the pause can catch a write of a
-  /// daemon that misses the ``HandoverNotice``, so it otherwise follows the failover's fences.
+  /// required if writes may be confirmed without a slow replica. But the pause can catch a write of
+  /// a daemon that misses the ``HandoverNotice``, so it otherwise follows the failover's fences.
   package func pausesFirst(for purpose: SwitchoverPurpose) -> Bool {
     switch purpose {
     case .automatic: true

@@ -3,7 +3,8 @@
 /// A node's consecutive starts that have not come up, as far as is known.
 ///
 /// The guard exits before Redis starts, so only its next run can judge a start: it has failed if
-/// the guard runs again soon, or if Redis has written nothing. That needs no knowledge of the cause.
+/// the guard runs again soon, or if Redis has written nothing. That needs no knowledge of the
+/// cause.
 struct StartRecord: Equatable {
   /// A shorter run is no success, and a shorter series of failures may be transient.
   private static let settlingMilliseconds: Int64 = 10_000
