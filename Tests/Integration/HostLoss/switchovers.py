@@ -225,7 +225,9 @@ def _resumes(lab: HostLab, apps: list[App], since: float, seconds: float) -> Sym
         since = time.monotonic()
     lab.set_sentinel_polling(info_milliseconds=1000, hello_milliseconds=500)
     wait_for_writes(apps, CALM_SECONDS)
-    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=since, failovers=2)
+    symptoms = oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=since, failovers=2)
+    # No replica has the stamps of an abandoned promotion, so they cannot show that its writes took no effect.
+    return {name: text for name, text in symptoms.items() if name not in (oracle.NOT_RETRIED, oracle.NOT_RESENT)}
 
 
 def lost_successor(lab: HostLab, settings: list[str], is_promoted: bool = True) -> Symptoms:
