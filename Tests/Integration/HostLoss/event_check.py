@@ -68,5 +68,6 @@ def check(event: Event, lab: HostLab, settings: list[str]) -> oracle.Symptoms:
             lab.set_timeouts(RECOVERY_TIMEOUT_MILLISECONDS)
     stage.recover()
     found = stop_and_check(lab, [stage.app])
+    failovers = len(lab.promotions())
     return symptoms | oracle.symptoms(found, stage.app.clients, int(event.is_crash), began, until,
-                                      failovers=len(lab.promotions()))
+                                      failovers, stops=max(1, failovers) if event.is_abrupt else 0)

@@ -34,6 +34,8 @@ class Event:
     title: str
     # Whether a master disappears without warning, which the manual allows to affect the requests in flight.
     is_crash: bool = False
+    # Whether a master stops or is replaced without a handover.
+    is_abrupt: bool = False
     needs_ballast: bool = False
     needs_small_disk: bool = False
 
@@ -207,15 +209,17 @@ EVENTS = {
                                           f"Crash with a busy disk, restart after {RESTART_SECONDS} s", is_crash=True),
     "crash and delayed restart": Event(
         crash_and_restart_later, f"Crash with a busy disk, restart after {DELAYED_RESTART_SECONDS} s", is_crash=True),
-    "clean stop": Event(stop, "Clean stop"),
-    "stop with a slow save": Event(stop_with_slow_save, f"Clean stop, saving for {SAVE_SECONDS} s", needs_ballast=True),
-    "clean restart": Event(restart, f"Clean restart, loading for {LOAD_SECONDS} s", needs_ballast=True),
-    "failover and stop": Event(fail_over_and_stop, "Manual failover, then a stop", needs_ballast=True),
+    "clean stop": Event(stop, "Clean stop", is_abrupt=True),
+    "stop with a slow save": Event(
+        stop_with_slow_save, f"Clean stop, saving for {SAVE_SECONDS} s", is_abrupt=True, needs_ballast=True),
+    "clean restart": Event(restart, f"Clean restart, loading for {LOAD_SECONDS} s", is_abrupt=True, needs_ballast=True),
+    "failover and stop": Event(fail_over_and_stop, "Manual failover, then a stop", is_abrupt=True, needs_ballast=True),
     "replica restarts": Event(restart_replica, f"Replica restarts, loading for {LOAD_SECONDS} s", needs_ballast=True),
     "replica joins": Event(add_replica, f"Replica joins, loading for {LOAD_SECONDS} s", needs_ballast=True),
     "replica stalls": Event(stall_replica, f"Replica frozen for {STALL_SECONDS} s"),
     "both replicas stall": Event(stall_both_replicas, f"Both replicas frozen for {STALL_SECONDS} s"),
-    "full disk": Event(fill_disk, f"Master's disk full for {FULL_DISK_SECONDS} s", needs_small_disk=True),
-    "reboot": Event(reboot, f"Reboot of the master's host, {REBOOT_SECONDS} s"),
-    "rolling reboot": Event(reboot_each_host, "Reboot of each host in turn"),
+    "full disk": Event(
+        fill_disk, f"Master's disk full for {FULL_DISK_SECONDS} s", is_abrupt=True, needs_small_disk=True),
+    "reboot": Event(reboot, f"Reboot of the master's host, {REBOOT_SECONDS} s", is_abrupt=True),
+    "rolling reboot": Event(reboot_each_host, "Reboot of each host in turn", is_abrupt=True),
 }

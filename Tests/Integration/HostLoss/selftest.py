@@ -90,11 +90,14 @@ class OracleTests(unittest.TestCase):
             found = oracle.anomalies(client, subscribers_with(1, 3, wants_notices=wants_notices), restoring)
             self.assertEqual(bool(found), wants_notices)
 
-    def test_only_a_crash_excuses_an_uncertain_publish(self) -> None:
+    def test_a_handover_excuses_no_uncertain_publish(self) -> None:
         client = client_with("publish", ("publish", 1, "UNCERTAIN"))
         found = oracle.anomalies(client, subscribers_with(), STAMPED)
         self.assertEqual(list(oracle.symptoms(found, [client], crashes=1)), [])
+        self.assertEqual(list(oracle.symptoms(found, [client], crashes=0, stops=1)), [])
         self.assertEqual(list(oracle.symptoms(found, [client], crashes=0, failovers=1)), ["UNCERTAIN"])
+        script = client_with("script", ("script", 1, "UNCERTAIN"))
+        self.assertEqual(list(oracle.symptoms([], [script], crashes=0, stops=1)), ["UNCERTAIN"])
 
     def test_a_crash_excuses_one_uncertain_reply_to_a_non_idempotent_command(self) -> None:
         for action, count, expected in (("script", 1, []), ("script", 2, ["UNCERTAIN"]), ("set", 1, [NOT_RETRIED])):

@@ -166,12 +166,13 @@ def longest_pause(clients: Iterable[Client], since: float) -> float:
 
 
 def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, since: float = 0.0,
-             until: float = math.inf, failovers: int = 0) -> Symptoms:
+             until: float = math.inf, failovers: int = 0, stops: int = 0) -> Symptoms:
     """The anomalies, and these clients' error codes, beyond what the manual allows for this many crashes of masters.
 
     A crash affects the one request that a client has in flight: a non-idempotent command may return UNCERTAIN, and a
     popped job may be delivered again. Any other failover can cause the latter too. With exactly-once writes, a write
     that took no effect must not return UNCERTAIN. PUBLISH has no stamp, so a crash can always leave it uncertain.
+    So can each of the `stops`, in which a master closes its connections without a handover.
     """
     requests = collections.defaultdict(list)
     redeliveries = collections.Counter(each.key for each in found if each.name == REDELIVERED)
@@ -179,7 +180,7 @@ def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, sinc
         if name in ANOMALIES and (name != REDELIVERED or redeliveries[key] > max(crashes, failovers)):
             requests[name].append(request)
     for client in clients:
-        allowed = crashes
+        allowed = crashes + (stops if client.kind == "publish" else 0)
         for request in failures([client], since, until):
             if request.code == "UNCERTAIN" and request.action not in NON_IDEMPOTENT_ACTIONS:
                 requests[NOT_RETRIED].append(request)
