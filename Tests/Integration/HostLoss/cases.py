@@ -77,6 +77,7 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "control without avoidance", Case(switchovers.slow_master, setup, manual, switchovers.NOT_MOVED)
     timed = replace(setup, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS)
     yield "publishers", Case(switchovers.publishers, timed)
+    yield "fifty with publishers", Case(partial(switchovers.publishers, rounds=25), timed)
     yield "publishers and a slow master", Case(switchovers.publishers_and_slow_master, setup)
     yield "killed new master", Case(switchovers.lost_successor, timed)
     if plain.is_cluster:
