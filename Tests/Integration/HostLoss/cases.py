@@ -77,7 +77,6 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "control without avoidance", Case(switchovers.slow_master, setup, manual, switchovers.NOT_MOVED)
     timed = replace(setup, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS)
     yield "publishers", Case(switchovers.publishers, timed)
-    yield "fifty with publishers", Case(partial(switchovers.publishers, rounds=25), timed)
     yield "publishers and a slow master", Case(switchovers.publishers_and_slow_master, setup)
     yield "killed new master", Case(switchovers.lost_successor, timed)
     if plain.is_cluster:
@@ -98,6 +97,8 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "older ACL and the guard", Case(switchovers.guard_without_unpause, setup)
     yield "lagging replica", Case(switchovers.lagging_replica, setup)
     yield "killed selected replica", Case(partial(switchovers.lost_successor, is_promoted=False), timed)
+    # A cluster's replica cannot be promoted this often.
+    yield "fifty with publishers", Case(partial(switchovers.publishers, rounds=25), timed)
     yield "returning leader", Case(switchovers.returning_leader, timed)
     for name, loses_host in ("killed leader", False), ("lost host of the leader", True):
         yield name, Case(partial(switchovers.lost_leader, loses_host=loses_host), timed)
