@@ -74,6 +74,7 @@ package struct MasterPlacement: Sendable {
         } else {
           vacated.failed(history.master, now: now)
         }
+        vacated.promoted(shard.master)
       }
       history.master = shard.master
       let isSlow = facts.speeds.slow.contains(shard.master.address)

@@ -22,6 +22,8 @@ struct VacatedHosts {
   private var entries: [String: Entry] = [:]
   /// When each host has lost a master to a fault.
   private var faults: [String: [Int64]] = [:]
+  /// The hosts that have not gained a master since their last fault. A further loss is part of it.
+  private var failing: Set<String> = []
   private var hasStarted = false
 
   func contains(_ host: String, at now: Int64) -> Bool {
@@ -35,10 +37,13 @@ struct VacatedHosts {
 
   mutating func failed(_ node: PlacementFacts.Node, now: Int64) {
     let host = node.address.host
-    let recent = faults[host, default: []].filter { now - $0 < Self.milliseconds }
+    let recent = faults[host, default: []].dropLast(failing.insert(host).inserted ? 0 : 1)
+      .filter { now - $0 < Self.milliseconds }
     faults[host] = (recent + [now]).suffix(Self.backoffMilliseconds.count)
     entries[host] = nil
   }
+
+  mutating func promoted(_ node: PlacementFacts.Node) { failing.remove(node.address.host) }
 
   mutating func update(_ facts: PlacementFacts, now: Int64) {
     let replicas = facts.replicas
@@ -51,6 +56,7 @@ struct VacatedHosts {
       hasStarted = !replicas.isEmpty && replicas.allSatisfy { $0.runID != nil || $0.isDown }
     }
     faults = faults.filter { now - ($0.value.last ?? now) < Self.milliseconds }
+    failing.formIntersection(faults.keys)
     entries = entries.compactMapValues { entry -> Entry? in
       var entry = entry
       let node = replicas.first { $0.address == entry.node.address }

@@ -147,6 +147,17 @@ private struct PlacementSite {
     #expect(site.attempts.count == 6)
   }
 
+  @Test func mastersThatAreLostTogetherCountAsOneFault() {
+    var site = PlacementSite()
+    site.promote(NodeAddress(host: "0", port: 1))
+    site.run(seconds: 8)
+    for _ in 0..<2 {
+      site.vacate("0", isPlanned: false)
+      site.run(seconds: 55)
+      #expect(site.hosts.contains("0"))
+    }
+  }
+
   @Test(arguments: [false, true]) func aHostThatKeepsFailingGetsFewMasters(isSlow: Bool) {
     var site = PlacementSite()
     for _ in 0..<40 {
