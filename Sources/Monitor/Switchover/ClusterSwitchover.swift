@@ -36,11 +36,19 @@ extension TopologyMonitor {
     return try await ShardHandover(site, purpose: purpose)
   }
 
+  /// Returns when the successor has accepted. Its election is followed in the background.
+  ///
   /// - Parameter deadline: No failover is requested after this time.
   func start(_ handover: ShardHandover, by deadline: Int64) async throws(FailoverRefusal) {
+    let plan = status.cluster.map { ShardSwitchover(master: handover.master.address, in: $0) }
     // Posted first, because a probe may see the promotion before the reply is read here.
     try await handover.start(by: deadline) {
       inbox.post(.switchoverRequested(replica: handover.successor.address))
+    }
+    Task {
+      try? await handover.supersedeIfUnknown(withOneOf: plan?.candidates ?? []) {
+        inbox.post(.switchoverRequested(replica: $0))
+      }
     }
   }
 }

@@ -11,7 +11,7 @@ package struct ShardHandover: Sendable {
   package struct Site: Sendable {
     let master: NodeAddress
     /// Groups of replicas, by preference. Within a group, the one with the most data is chosen.
-    let successors: [[NodeAddress]]
+    var successors: [[NodeAddress]]
     let nodeLinks: ServerLinks
     /// The masters that may be importing one of this master's slots.
     var otherMasters: [NodeAddress] = []
@@ -23,14 +23,16 @@ package struct ShardHandover: Sendable {
 
   private static let retriesMax = 10
   private static let retryInterval = Duration.milliseconds(100)
+  /// Nodes exchange a ping within half of the recommended `cluster-node-timeout`.
+  private static let gossipMilliseconds: Int64 = 3000
   private static let pollsPerCatchUp: Int64 = 20
 
-  private let site: Site
+  let site: Site
   private let tolerance: ShardSwitchover.Tolerance
   let master: ServerLink
   package let successor: ServerLink
 
-  private static var now: Int64 { TopologyMonitor.nowMilliseconds }
+  static var now: Int64 { TopologyMonitor.nowMilliseconds }
 
   /// Chooses the successor and checks it. Changes nothing.
   package init(_ site: Site, purpose: SwitchoverPurpose) async throws(FailoverRefusal) {
@@ -67,6 +69,7 @@ package struct ShardHandover: Sendable {
   package func start(by deadline: Int64 = .max, willRequest: () -> Void = {})
     async throws(FailoverRefusal)
   {
+    await awaitMastersKnowledge(by: deadline)
     var retriesLeft = Self.retriesMax
     while true {
       // Checked last, so that a migration has the least time to begin unnoticed.
@@ -85,6 +88,18 @@ package struct ShardHandover: Sendable {
     }
   }
 
+  /// Just after a failover, the master may not have heard that the successor follows it. It would
+  /// then ignore the request.
+  private func awaitMastersKnowledge(by deadline: Int64) async {
+    guard let id = await Self.table(of: successor)?.myself?.id else { return }
+    let end = min(deadline, Self.now + Self.gossipMilliseconds)
+    while Self.now < end, let table = await Self.table(of: master), let own = table.myself,
+      !table.nodes.contains(where: { $0.id == id && $0.masterID == own.id })
+    {
+      do { try await Task.sleep(for: Self.retryInterval) } catch { return }
+    }
+  }
+
   /// Returns the successor's error, or nil if it has accepted.
   private func request() async throws(FailoverRefusal) -> String? {
     do throws(ConnectionError) {
@@ -100,9 +115,9 @@ package struct ShardHandover: Sendable {
 
   private func slotObstacle() async -> String? {
     let others: [NodeAddress: ClusterNode] = await answers(of: site.otherMasters) { [site] in
-      await Self.ownLine(of: try await site.nodeLinks.open($0))
+      await Self.table(of: try await site.nodeLinks.open($0))?.myself
     }
-    guard let own = await Self.ownLine(of: master) else {
+    guard let own = await Self.table(of: master)?.myself else {
       return "\(master.address) does not answer CLUSTER NODES"
     }
     guard !own.slots.isEmpty else { return "\(master.address) has already been replaced" }
@@ -110,9 +125,9 @@ package struct ShardHandover: Sendable {
       ? nil : ShardSwitchover.migrationObstacle(master: own, others: Array(others.values))
   }
 
-  private static func ownLine(of node: ServerLink) async -> ClusterNode? {
+  private static func table(of node: ServerLink) async -> ClusterNodeTable? {
     let text = try? await node.ask([["CLUSTER", "NODES"]]).first?.text
-    return ClusterNodeTable(text ?? "", from: node.address, usesTLS: false)?.myself
+    return ClusterNodeTable(text ?? "", from: node.address, usesTLS: false)
   }
 
   /// Polls the replicas until one has reached the master's offset, or the time is up.

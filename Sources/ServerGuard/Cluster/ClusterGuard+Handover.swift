@@ -38,21 +38,28 @@ extension ClusterGuard {
     guard own[address] != nil else { return own.attempt(without: address) }
     guard survey.hasMajority else { throw GuardError("no majority of the masters answers") }
     guard !survey.successors.isEmpty else { throw GuardError("no replica can be promoted") }
-    let site = ShardHandover.Site(
-      master: address, successors: survey.successors.map { [$0] },
-      nodeLinks: ServerLinks(nodes.probe))
-    let successor: NodeAddress
-    do {
-      let handover = try await ShardHandover(site, purpose: .nodeStop)
-      try await handover.start()
-      successor = handover.successor.address
-    } catch {
-      if error.isFinal { throw error }
-      return .waiting("\(error)")
+    var successors = survey.successors
+    while true {
+      let site = ShardHandover.Site(
+        master: address, successors: successors.map { [$0] }, nodeLinks: ServerLinks(nodes.probe))
+      let successor: NodeAddress
+      do {
+        let handover = try await ShardHandover(site, purpose: .nodeStop)
+        try await handover.start()
+        successor = handover.successor.address
+      } catch {
+        if error.isFinal { throw error }
+        return .waiting("\(error)")
+      }
+      if try await waitForReplacement(survey, until: min(deadline, .now + Self.failoverTime)) {
+        try await Task.sleep(for: Self.drainTime)
+        return .done("Handed over the master role to \(successor).")
+      }
+      // A replica that has recently stood for election accepts the command, but cannot stand again.
+      successors.removeAll { $0 == successor }
+      guard !successors.isEmpty, .now < deadline else {
+        return .waiting("not all nodes report replica \(successor) as the new master")
+      }
     }
-    guard try await waitForReplacement(survey, until: min(deadline, .now + Self.failoverTime))
-    else { return .waiting("not all nodes report replica \(successor) as the new master") }
-    try await Task.sleep(for: Self.drainTime)
-    return .done("Handed over the master role to \(successor).")
   }
 }

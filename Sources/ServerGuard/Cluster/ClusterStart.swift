@@ -22,9 +22,7 @@ struct ClusterStart {
   ) {
     guard let own = saved.myself, let former = saved.ownMaster else { return nil }
     let tables = running.merging(waiting) { table, _ in table }
-    let ids = Set(saved.nodes.map(\.id))
-    let related = tables.keys.distinct.compactMap { tables[$0] }
-      .filter { $0.nodes.contains { ids.contains($0.id) } }
+    let related = saved.related(among: tables)
     let lines = (related + [saved]).flatMap(\.nodes)
     (self.own, self.saved, self.running, self.tables) = (own, saved, running, tables)
     let master = Self.successor(of: former, among: lines.filter { !$0.slots.isEmpty })
@@ -127,6 +125,15 @@ struct ClusterStart {
     let lines = tables.keys.distinct.flatMap { tables[$0]?.nodes ?? [] } + [own]
     return lines.filter { $0.id == own.id }.compactMap(\.address).first { members[$0] == nil }
       ?? NodeAddress(host: "localhost", port: 0)
+  }
+}
+
+extension ClusterNodeTable {
+  /// The tables that belong to this one's cluster, in the order of their addresses.
+  func related(among tables: [NodeAddress: Self]) -> [Self] {
+    let ids = Set(nodes.map(\.id))
+    return tables.keys.distinct.compactMap { tables[$0] }
+      .filter { $0.nodes.contains { ids.contains($0.id) } }
   }
 }
 

@@ -14,9 +14,7 @@ struct SilentNodes {
   /// - Parameter stopped: The addresses at which Redis is known not to run.
   init(saved: ClusterNodeTable, running: [NodeAddress: ClusterNodeTable], stopped: Set<NodeAddress>)
   {
-    let ids = Set(saved.nodes.map(\.id))
-    let related = running.keys.distinct.compactMap { running[$0] }
-      .filter { $0.nodes.contains { ids.contains($0.id) } }
+    let related = saved.related(among: running)
     let tables = related + [saved]
     // The guard's own node is stopped, and does not answer its own table's address.
     let present = Set(tables.compactMap(\.myself?.id))

@@ -77,10 +77,13 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "control without avoidance", Case(switchovers.slow_master, setup, manual, switchovers.NOT_MOVED)
     timed = replace(setup, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS)
     yield "publishers", Case(switchovers.publishers, timed)
+    yield "fifty with publishers", Case(partial(switchovers.publishers, rounds=25), timed)
     yield "publishers and a slow master", Case(switchovers.publishers_and_slow_master, setup)
     yield "killed new master", Case(switchovers.lost_successor, timed)
     if plain.is_cluster:
         yield "reconnecting replicas", Case(switchovers.guard_with_reconnecting_replicas, setup)
+        yield "barred replica", Case(switchovers.guard_with_barred_replica, timed)
+        yield "unannounced winner", Case(fault_pairs.unannounced_winner, timed)
         yield "spread", Case(switchovers.spread, setup)
         yield "late stop and spread", Case(
             partial(switchovers.spread, observed_seconds=switchovers.OBSERVED_SECONDS), setup)
@@ -97,8 +100,6 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "older ACL and the guard", Case(switchovers.guard_without_unpause, setup)
     yield "lagging replica", Case(switchovers.lagging_replica, setup)
     yield "killed selected replica", Case(partial(switchovers.lost_successor, is_promoted=False), timed)
-    # A cluster's replica cannot be promoted this often.
-    yield "fifty with publishers", Case(partial(switchovers.publishers, rounds=25), timed)
     yield "returning leader", Case(switchovers.returning_leader, timed)
     for name, loses_host in ("killed leader", False), ("lost host of the leader", True):
         yield name, Case(partial(switchovers.lost_leader, loses_host=loses_host), timed)

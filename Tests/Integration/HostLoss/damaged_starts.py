@@ -73,7 +73,7 @@ def check(lab: HostLab, settings: list[str], damage: Damage, rank: int) -> Sympt
     contents = {each.read_bytes() for each in data.glob("*.[0-9]*")}
     began = time.monotonic()
     guards.start_repeatedly(node)
-    guards.start_in_background(*(server for server in site.on(*SERVER_HOSTS) if server is not node))
+    guards.start_in_background(*(server for server in site.lab.servers_on(*SERVER_HOSTS) if server is not node))
     guards.until_all_run()
     guards.until("the damaged file's name in the guard's log", lambda: f"{path}" in guards.log_of(node))
     site.write()

@@ -5,6 +5,7 @@ The rule: trouble on one host loses no write, undoes no logout and grants no loc
 """
 import collections
 import random
+import re
 import time
 from dataclasses import dataclass
 from typing import NamedTuple, Self
@@ -139,4 +140,20 @@ def restart_without_a_majority(lab: HostLab, settings: list[str]) -> Symptoms:
     lab.heal()
     guards.finish(waiting)
     lab.launch(replica)
+    return _wrong_data(lab, apps)
+
+
+def unannounced_winner(lab: HostLab, settings: list[str]) -> Symptoms:
+    """As the masters are being spread, the successor's host is cut off between its election and the announcement."""
+    apps, (master, winner, _) = _start_apps(lab, settings, Plan(CROWDED, (), spreads_masters=False)), lab.shards[0]
+    epoch = re.findall(rb"cluster_current_epoch:(\d+)", master.ask("CLUSTER", "INFO"))[0]
+    lab.network.cut_at_announcement(winner.host, int(epoch) + 1)
+    apps[0].call("HOLDFAST.DRILL", "PLANNED", master.address, "TO", winner.address)
+    winner.wait_for_info("role:master")
+    lab.isolate(winner.host)
+    lab.network.end_drops()
+    expect(master.ask("ROLE")[0] == b"master", "the announcement got through")
+    for _ in range(2):
+        wait_for_writes(apps, CALM_SECONDS, RECOVERY_SECONDS)
+    lab.heal()
     return _wrong_data(lab, apps)

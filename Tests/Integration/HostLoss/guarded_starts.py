@@ -27,9 +27,6 @@ class Site:
         for node in lab.nodes:
             node.wait_for_info("aof_rewrite_in_progress:0", "aof_rewrite_scheduled:0")
 
-    def on(self, *hosts: str) -> list[Server]:
-        return [server for server in (*self.lab.sentinels, *self.lab.nodes) if server.host in hosts]
-
     def write(self) -> None:
         for tag in HASH_TAGS * 5:
             self.app.call("SET", key := f"{tag}{len(self.keys)}", 1)
@@ -39,12 +36,12 @@ class Site:
         for node in self.lab.available(self.lab.nodes):
             node.wait_for_info("aof_buffer_length:0")
         self.lab.isolate(*hosts, others=[self.app.host])
-        for server in self.on(*hosts):
+        for server in self.lab.servers_on(*hosts):
             server.kill()
         self.lab.heal()
 
     def boot(self, *hosts: str) -> None:
-        self.guards.start_in_background(*self.on(*hosts))
+        self.guards.start_in_background(*self.lab.servers_on(*hosts))
         self.guards.until_all_run()
 
     def symptoms(self) -> Symptoms:
@@ -57,11 +54,11 @@ def two_hosts_return(lab: HostLab, settings: list[str], late: int, is_clean: boo
     """The second host stops early, and returns together with only one of the up-to-date hosts."""
     site = Site(lab, settings)
     first, outdated, third = SERVER_HOSTS
-    site.guards.stop(*site.on(outdated))
+    site.guards.stop(*site.lab.servers_on(outdated))
     site.write()
     if is_clean:
-        site.guards.stop(*site.on(third))
-        site.guards.stop_without_handover(*site.on(first))
+        site.guards.stop(*site.lab.servers_on(third))
+        site.guards.stop_without_handover(*site.lab.servers_on(first))
     else:
         site.cut_power(first, third)
     site.boot(*(host for host in SERVER_HOSTS if host != SERVER_HOSTS[late]))

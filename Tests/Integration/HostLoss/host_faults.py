@@ -15,10 +15,6 @@ from process_lab import poll
 Fault = Callable[[Guards, str, float], None]
 
 
-def servers_on(lab: HostLab, host: str) -> list[Server]:
-    return [server for server in (*lab.sentinels, *lab.nodes) if server.host == host]
-
-
 def masters_on(lab: HostLab, host: str) -> list[Server]:
     return [node for node in lab.nodes if node.host == host and node.ask("ROLE")[0] == b"master"]
 
@@ -46,14 +42,14 @@ def brief_outage(guards: Guards, host: str, _seconds: float) -> None:
 
 def crash(guards: Guards, host: str, _seconds: float) -> None:
     """One process is killed and restarted immediately. It is a master, if the host has one."""
-    node = (masters_on(guards.lab, host) or servers_on(guards.lab, host))[-1]
+    node = (masters_on(guards.lab, host) or guards.lab.servers_on(host))[-1]
     node.kill()
     _start(guards, [node])
 
 
 def power_cut(guards: Guards, host: str, seconds: float) -> None:
     """The disks lose their last second."""
-    lab, servers = guards.lab, servers_on(guards.lab, host)
+    lab, servers = guards.lab, guards.lab.servers_on(host)
     sizes = {path: path.stat().st_size for server in servers for path in lab.directory_of(server).glob("*/*.incr.aof")}
     time.sleep(UNWRITTEN_SECONDS)
     lab.isolate(host)
@@ -69,14 +65,14 @@ def power_cut(guards: Guards, host: str, seconds: float) -> None:
 
 def slowness(guards: Guards, host: str, seconds: float) -> None:
     with contextlib.ExitStack() as throttles:
-        for server in servers_on(guards.lab, host):
+        for server in guards.lab.servers_on(host):
             throttles.enter_context(server.throttled())
         time.sleep(seconds)
 
 
 def restart(guards: Guards, host: str, _seconds: float) -> None:
     """As under systemd, the servers stop even if a handover fails, and get SIGTERM until they exit."""
-    servers = servers_on(guards.lab, host)
+    servers = guards.lab.servers_on(host)
     for process in [guards.begin("stop", server) for server in servers if server in guards.lab.nodes]:
         process.wait(GUARD_SECONDS)
 

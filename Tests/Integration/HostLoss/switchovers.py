@@ -20,7 +20,7 @@ from routine_events import frozen
 
 import resp
 from process_lab import poll
-from topology import MASTER_NAME
+from topology import MASTER_NAME, SERVER_TIMEOUT_MILLISECONDS
 
 FULL_RESYNC = "full resync"
 NOT_MOVED = "the master was not moved"
@@ -30,6 +30,8 @@ MOVE_SECONDS = 45
 # Just below failover.waitMilliseconds.
 WAIT_SECONDS = 14
 BUS_PORT_OFFSET = 10_000
+# A cluster's replica stands for election only once in four times the servers' timeout.
+BARRED_SECONDS = 4 * SERVER_TIMEOUT_MILLISECONDS / 1000
 LIBRARY = "#!lua name=lab\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)"
 
 
@@ -194,7 +196,9 @@ def publishers(lab: HostLab, settings: list[str], rounds: int = 1) -> Symptoms:
     # Otherwise, each handover would wait until the sentinels have seen the previous one.
     lab.set_sentinel_polling(info_milliseconds=1000)
     with _pausable_commands(lab, apps) as errors:
-        for _ in range(rounds):
+        for number in range(rounds):
+            if number and lab.setup.is_cluster:
+                wait_for_writes(apps, BARRED_SECONDS)
             lab.wait_until_ready()
             _switch(lab, "--now")
             master = lab.settled_masters()[0]
@@ -306,6 +310,18 @@ def guard_with_reconnecting_replicas(lab: HostLab, settings: list[str]) -> Sympt
     lab.network.end_drops()
     guards.finish(guard)
     return _symptoms(lab, apps, began)
+
+
+def guard_with_barred_replica(lab: HostLab, settings: list[str]) -> Symptoms:
+    """The guard's first choice, on the host without a master, has just won an election and cannot stand again."""
+    apps, began, guards = start_apps(lab, settings), time.monotonic(), Guards(lab)
+    barred, other, last = lab.shards[0]
+    for node, seconds in (other, BARRED_SECONDS - 4), (barred, CALM_SECONDS), (last, CALM_SECONDS):
+        apps[0].call("HOLDFAST.DRILL", "PLANNED", lab.settled_masters()[0].address, "TO", node.address)
+        node.wait_for_info("role:master")
+        wait_for_writes(apps, seconds)
+    guards.finish(guards.begin("stop", last, "--timeout", "10s"))
+    return _symptoms(lab, apps, began, failovers=4)
 
 
 def guard_without_unpause(lab: HostLab, settings: list[str]) -> Symptoms:

@@ -5,9 +5,9 @@
 /// After voting to replace a master, a node refuses to do so again for twice `cluster-node-timeout`
 /// (`cluster.c`, `clusterSendFailoverAuthIfNeeded`). A replica that loses such an election cannot
 /// stand again for twice as long, which would prolong the outage.
-struct VoteCooldown {
+package struct VoteCooldown {
   /// For the recommended timeout. Holdfast's user may not be allowed to read the actual one.
-  static let milliseconds: Int64 = 10_000
+  package static let milliseconds: Int64 = 10_000
 
   private var masterIDs: [String] = []
   private var replacedAt: [String: Int64] = [:]

@@ -107,6 +107,9 @@ class HostLab(ProcessLab, abc.ABC):
     def nodes(self) -> list[Server]:
         return [node for shard in self.shards for node in shard]
 
+    def servers_on(self, *hosts: str) -> list[Server]:
+        return [server for server in (*self.sentinels, *self.nodes) if server.host in hosts]
+
     @property
     def first_master(self) -> Server:
         return self.shards[0][0]

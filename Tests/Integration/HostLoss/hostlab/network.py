@@ -24,7 +24,7 @@ TUN_DEVICE = "/dev/net/tun"
 ROUTER = "10.0.255.254"
 RULES = """
 add table ip router
-add set ip router blocked { type ipv4_addr . ipv4_addr; flags timeout; }
+add set ip router blocked { type ipv4_addr . ipv4_addr; flags dynamic, timeout; }
 add set ip router one_way { type ipv4_addr . ipv4_addr; }
 add chain ip router transit { type filter hook forward priority filter; }
 add rule ip router transit ip saddr . ip daddr @blocked drop
@@ -128,6 +128,12 @@ class Network:
     def reset_connections(self, host: str, port: int) -> None:
         """Resets the connections of other hosts to this port, until `end_drops`."""
         _nft(f"add rule ip router lossy ip daddr {host} tcp dport {port} reject with tcp reset")
+
+    def cut_at_announcement(self, host: str, epoch: int) -> None:
+        """Cuts the host off from each host to which it sends a cluster message with this configuration epoch."""
+        # After a TCP header of 32 bytes, the message has its signature at byte 0 and that epoch at byte 24.
+        _nft(f"add rule ip router lossy ip saddr {host} meta l4proto tcp @th,256,32 0x{b'RCmb'.hex()} "
+             f"@th,448,64 {epoch} add @blocked {{ ip saddr . ip daddr }} drop")
 
     def end_drops(self) -> None:
         _nft("flush chain ip router lossy")
