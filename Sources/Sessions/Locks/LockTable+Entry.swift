@@ -11,6 +11,12 @@ extension LockTable {
     /// if another host held it.
     var isExternal = false
     var renewal: Renewal?
+
+    /// A renewed lock also ends with its process, because a child can keep the connection open.
+    func ends(with departed: LockOwner) -> Bool {
+      departed == owner
+        || renewal != nil && !client.isInherited && departed == client.process.map { .process($0) }
+    }
   }
 
   /// When the daemon extends a lock for a holder that cannot, such as a PHP request.

@@ -25,10 +25,8 @@ extension LockTable {
         entry.attempt?.isWaiterGone = true
         notify(waiter, owner)
       }
-      // Nothing reports the exit of a process that the daemon cannot identify, as over TCP.
-      if let holder = entry.holder, holder.owner == .nobody,
-        owner == .connection(holder.client.connection)
-      {
+      // A PHP worker outlives a request that has died, so only the connection shows that.
+      if let holder = entry.holder, owner == .connection(holder.client.connection) {
         entry.holder?.renewal = nil
       }
       entries[name] = entry
@@ -56,7 +54,7 @@ extension LockTable {
   ) {
     for name in names(of: owner) {
       removeFromIndex(name, from: owner)
-      guard let holder = entries[name]?.holder, holder.owner == owner else { continue }
+      guard let holder = entries[name]?.holder, holder.ends(with: owner) else { continue }
       statistics.freedByDeath += 1
       free(name, holder, now, &random)
     }

@@ -40,15 +40,26 @@ import Testing
     #expect(!isHeld(rig) && rig.table.nextDeadlineMilliseconds == nil)
   }
 
-  @Test func renewalsForAnUnknownProcessEndWithItsConnection() {
+  @Test(arguments: [true, false])
+  func aRenewedLockEndsWithItsProcessDespiteAnOpenConnection(isRenewed: Bool) {
+    var rig = LockRig()
+    rig.send(1, lock + " TTL 3000 SCOPE CONNECTION" + (isRenewed ? " RENEW 60000" : ""))
+    rig.gone(.process(1))
+    rig.settled(.process(1))
+    #expect(isHeld(rig) != isRenewed)
+  }
+
+  @Test(arguments: [nil, 1] as [UInt64?]) func renewalsEndWithTheConnection(process: UInt64?) {
     var rig = LockRig()
     let words = (lock + " TTL 3000 RENEW 60000").split(separator: " ").map { Array($0.utf8) }
-    let client = LockClient(connection: 1, position: 0, process: nil)
+    let client = LockClient(connection: 1, position: 0, process: process)
     rig.table.execute(words, of: client, nowMilliseconds: rig.now, random: &rig.random)
     rig.settle()
     rig.advance(10_000)
     #expect(isHeld(rig))
     rig.gone(.connection(1))
+    rig.settled(.connection(1))
+    #expect(isHeld(rig))
     rig.advance(3000)
     #expect(!isHeld(rig))
   }
