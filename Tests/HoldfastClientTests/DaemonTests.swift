@@ -378,9 +378,12 @@ struct DaemonTests {
     #expect(body.trimmingCharacters(in: .newlines) == example.trimmingCharacters(in: .newlines))
     try await withClient { client, _ in
       let id = try await visit(client, nil)
-      #expect(try await visit(client, id) == id)
+      try await withThrowingTaskGroup(of: SessionID?.self) { tasks in
+        for _ in 0..<10 { tasks.addTask { try await visit(client, id) } }
+        for try await kept in tasks { #expect(kept == id) }
+      }
       let data = try await client.get(try #require(id))?.data ?? []
-      #expect(String(decoding: data, as: UTF8.self) == "{\"visits\":2}")
+      #expect(String(decoding: data, as: UTF8.self) == "{\"visits\":11}")
     }
   }
 }

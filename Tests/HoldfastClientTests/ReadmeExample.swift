@@ -8,9 +8,12 @@ struct Visitor: Codable, Sendable {
 }
 
 func visit(_ holdfast: HoldfastClient, _ id: SessionID?) async throws -> SessionID? {
-  let session = RequestScope(holdfast, id: id)
-  var visitor = try await session.value(Visitor.self) ?? Visitor()
-  visitor.visits += 1
-  try await session.setValue(visitor)
-  return try await session.finish()
+  for _ in 0..<100 {
+    let session = RequestScope(holdfast, id: id)
+    var visitor = try await session.value(Visitor.self) ?? Visitor()
+    visitor.visits += 1
+    try await session.setValue(visitor)
+    do { return try await session.finish() } catch HoldfastError.conflict { continue }
+  }
+  throw HoldfastError.conflict(version: nil)
 }

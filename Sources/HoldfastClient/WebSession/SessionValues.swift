@@ -23,6 +23,14 @@ struct SessionValues: Equatable {
     set { object[Self.renewedKey] = newValue.map { Array("\($0)".utf8) } }
   }
 
+  /// Whether saving these values would replace a change that was made from `base` to `theirs`.
+  func overwrites(_ theirs: JSONObject, base: SessionValues) -> Bool {
+    (keys + base.keys).contains { key in
+      object[key] != base.object[key] && theirs[key] != base.object[key]
+        && theirs[key] != object[key]
+    }
+  }
+
   private func number(_ key: String) -> Int? {
     object[key].flatMap { Int(String(decoding: $0, as: UTF8.self)) }.flatMap { $0 > 0 ? $0 : nil }
   }

@@ -1,26 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Reading, writing and locking. Except for `finish`, these methods run inside `exclusively`.
+// Reading and writing. Except for `finish`, these methods run inside `exclusively`.
 extension WebSession {
+  private static let writesMax = 64
+
   var cookieSeconds: Int? { values.lifetime ?? settings.cookie.maxAgeSeconds }
 
   func loadIfNeeded() async throws {
     guard case .unread = state else { return }
     guard let givenID else { return forget(becoming: .empty) }
+    var former: Session?
     do {
-      if settings.locksSessions, lock == nil, !isFinished {
-        let timeout = settings.lockTimeout
-        do {
-          let token = try await store.lock(givenID, ttl: timeout, wait: timeout).token
-          lock = (givenID, token)
-        } catch HoldfastError.noSession(let end) {
-          // Only a read tells whether the id is still superseded.
-          _ = try await store.load(givenID, address: address)
-          throw HoldfastError.noSession(end)
+      if let wait = lockWait, lock == nil, !isFinished {
+        try await acquireLock(givenID, wait: wait) {
+          former = try await store.get(givenID, address: address, isTouching: false)
         }
       }
       adopt(try await store.load(givenID, address: address), givenID)
     } catch HoldfastError.noSession(let end) {
+      if end == .regenerated, let former, former.newID == nil {
+        await unlock()
+        hasFormerData = true
+        return adopt(former, givenID)
+      }
       arrivedSuperseded = end == .regenerated
       forget(becoming: arrivedSuperseded ? .superseded : .empty)
     } catch HoldfastError.bindingMismatch {
@@ -82,6 +84,9 @@ extension WebSession {
       do {
         try await update(stored)
       } catch HoldfastError.noSession {
+        if hasFormerData {
+          log("A request's changes were not stored, because the session's id changed as it waited.")
+        }
         forget(becoming: .superseded)
       }
     }
@@ -101,27 +106,41 @@ extension WebSession {
     let isRenewalDue = cookieSeconds.map { now - (values.renewed ?? 0) >= max(1, $0 / 10) } ?? false
     if isRenewalDue || hasNewLifetime { values.renewed = now }
     guard values != stored.base else { return }
-    try await ignoringUnreplicated {
-      try await store.merge(
-        stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
-        token: lock?.token)
-    }
+    try await ignoringUnreplicated { try await write(stored) }
     if isRenewalDue || hasNewLifetime || stored.id != givenID { sendsCookie = true }
+  }
+
+  /// Merges by key. Changes are compared first, because the daemon's merge reports no overwrite.
+  private func write(_ stored: Stored) async throws {
+    let mayOverwrite = lock != nil || lockPolicy != .skip || !settings.locksSessions
+    var (data, version) = (values.object, stored.version)
+    for _ in 0..<Self.writesMax {
+      do {
+        try await store.set(
+          stored.id, data.bytes, version: version, token: lock?.token, keepingTTL: false)
+        return
+      } catch HoldfastError.conflict, HoldfastError.connectionLost {}
+      let current = try await store.load(stored.id, address: address)
+      guard let theirs = current.data.isEmpty ? JSONObject() : JSONObject(current.data) else {
+        throw HoldfastError.conflict(version: current.version)
+      }
+      if values.overwrites(theirs, base: stored.base) {
+        guard mayOverwrite else { throw HoldfastError.lockBusy(remainingMilliseconds: nil) }
+        if let warning = manager.conflictWarning.take() { log(warning) }
+      }
+      if mayOverwrite {
+        return try await store.merge(
+          stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
+          token: lock?.token)
+      }
+      (data, version) = (theirs, current.version)
+      data.apply(from: stored.base.object, to: values.object)
+    }
+    throw HoldfastError.lockBusy(remainingMilliseconds: nil)
   }
 
   /// `UNREPLICATED` counts as success, because the master has the write.
   private func ignoringUnreplicated(_ write: () async throws -> Void) async throws {
     do { try await write() } catch HoldfastError.unreplicated {}
-  }
-
-  func unlock() async {
-    guard let held = lock else { return }
-    lock = nil
-    do {
-      // An unstructured task still runs if the request was cancelled.
-      _ = try await Task { [store] in try await store.unlock(held.id, held.token) }.value
-    } catch {
-      log("The session lock could not be released and will expire instead: \(error)")
-    }
   }
 }

@@ -60,6 +60,9 @@ public actor WebSession {
   var arrivedSuperseded = false
   var values = SessionValues()
   var lock: (id: SessionID, token: LockToken)?
+  var lockPolicy: LockPolicy?
+  /// The data is from before the wait for the lock, during which another request changed the id.
+  var hasFormerData = false
   var sendsCookie = false
   /// Applies only if the request ends without a session.
   var deletesCookie = false

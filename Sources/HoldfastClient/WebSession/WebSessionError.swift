@@ -38,6 +38,11 @@ public struct WebSessionError: Error, Sendable, Equatable, CustomStringConvertib
   /// The session was changed after its request had finished.
   public static let finished = Self(
     "The session has already been saved. Change it before the handler returns its response.")
+  /// The wait for a lock is negative.
+  public static let negativeLockWait = Self("The wait for a lock must not be negative.")
+  /// A route has chosen its lock policy after the session was read.
+  public static let alreadyRead = Self(
+    "The session has already been read. Choose the lock policy before anything uses the session.")
   /// ``WebSession/current`` was used outside a request.
   public static let noCurrentSession = Self(
     "This task has no session. Add the session middleware before the routes that use it.")

@@ -14,6 +14,9 @@ public struct WebSessionManager: Sendable {
   /// Marks this app's sessions, so that `holdfast doctor` can tell apps without a namespace apart.
   let label: String
   let warning: PendingWarning
+  let conflictWarning = PendingWarning(
+    "Two requests had a conflict over one session key, and the earlier change was overwritten. "
+      + "Set locksSessions, and lock in every route that changes the session.")
 
   /// Bounds a device list at 100,000 sessions.
   private static let pagesMax = 100
@@ -144,7 +147,7 @@ public struct WebSessionManager: Sendable {
   }
 }
 
-/// A warning about the settings. The first request logs it, because only requests have a logger.
+/// A warning that is logged once, by a request, because only requests have a logger.
 final class PendingWarning: Sendable {
   private let text: Mutex<String?>
 

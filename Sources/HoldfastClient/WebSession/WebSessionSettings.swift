@@ -31,8 +31,13 @@ public struct WebSessionSettings: Sendable {
   /// Enable this if concurrent requests update the same key, such as a counter. The lock is
   /// acquired on first use and expires after ``lockTimeout``.
   public var locksSessions = false
-  /// How long a request may hold the lock, and how long it waits for it. The default is 30 seconds.
+  /// How long a request may hold the lock. The default is 30 seconds.
   public var lockTimeout = Duration.seconds(30)
+  /// How long a request waits for another one's lock, before it fails with
+  /// ``HoldfastError/lockBusy(remainingMilliseconds:)``. If `nil`, this is ``lockTimeout``.
+  ///
+  /// With zero, a busy session fails immediately. A failover still only pauses the request.
+  public var lockWait: Duration?
   /// The app's remember-me cookies, which a logout deletes.
   public var rememberMeCookies: [SessionCookie] = []
   /// Invalidates a user's remember-me tokens, which would otherwise log a revoked device in again.
@@ -49,6 +54,7 @@ public struct WebSessionSettings: Sendable {
     if absoluteLifetime <= .zero { throw WebSessionError.invalidSetting("absoluteLifetime") }
     if let limit, limit <= 0 { throw WebSessionError.invalidSetting("limit") }
     if lockTimeout.milliseconds <= 0 { throw WebSessionError.invalidSetting("lockTimeout") }
+    if let lockWait, lockWait < .zero { throw WebSessionError.negativeLockWait }
   }
 
   /// The options for a new session or a login. `lifetime` is the session's own, in seconds.

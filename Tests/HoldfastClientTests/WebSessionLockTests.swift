@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+import HoldfastClientCodable
+import TestSupport
+import Testing
+
+@testable import HoldfastClient
+
+/// The lock policy's cases that the conformance suite cannot reach over HTTP.
+@Suite(.realTime) struct WebSessionLockTests {
+  private func visitor(_ store: any WebSessionStore, locks: Bool) async throws -> Browser {
+    var browser = try Browser(store) { ($0.locksSessions, $0.lockWait) = (locks, .zero) }
+    try await browser.request { try await $0.setValue(0, forKey: "cart") }
+    return browser
+  }
+
+  @Test(arguments: Backend.allCases)
+  func aRouteCanLockInAnAppThatDoesNot(_ backend: Backend) async throws {
+    try await backend.with { store in
+      let browser = try await visitor(store, locks: false)
+      let (holder, other) = (browser.session(), browser.session())
+      for session in [holder, other] { try await session.setLockPolicy(.lock()) }
+      try await holder.run {
+        _ = try await holder.keys()
+        let error = await #expect(throws: HoldfastError.self) { try await other.keys() }
+        #expect(error?.word == "LOCKBUSY")
+        #expect(try await browser.session().keys() == ["cart"])
+        await #expect(throws: WebSessionError.alreadyRead) { try await holder.setLockPolicy(.skip) }
+      }
+    }
+  }
+
+  @Test(arguments: Backend.allCases, [true, false])
+  func anOverwriteIsRefusedOrLogged(_ backend: Backend, locks: Bool) async throws {
+    try await backend.with { store in
+      var browser = try await visitor(store, locks: locks)
+      let (late, unrelated) = (browser.session(), browser.session())
+      for (session, key) in [(late, "cart"), (unrelated, "theme")] {
+        try await session.setLockPolicy(.skip)
+        try await session.setValue(1, forKey: key)
+      }
+      try await browser.request { try await $0.setValue(2, forKey: "cart") }
+      try await unrelated.run {}
+      #expect(browser.log.all.isEmpty)
+      let isSaved = (try? await late.run {}) != nil
+      #expect(isSaved != locks && browser.log.all.count == (locks ? 0 : 1))
+      #expect(try await browser.storedText() == #"{"cart":\#(locks ? 2 : 1),"theme":1}"#)
+    }
+  }
+}
