@@ -10,5 +10,6 @@ return [
     'namespace' => env('HOLDFAST_NAMESPACE'),
     'namespace_since' => env('HOLDFAST_NAMESPACE_SINCE'),
     'password' => env('HOLDFAST_PASSWORD'),
+    'lock_wait' => env('HOLDFAST_LOCK_WAIT'),
     'migrate' => env('HOLDFAST_MIGRATE'),
 ];

@@ -38,6 +38,18 @@ final class Changes
         return array_replace(array_diff_key($values, $this->removed), $this->set);
     }
 
+    /**
+     * Whether `$mine` and `$theirs` have changed a key of `$base`, with different results.
+     *
+     * @param array<mixed> $mine
+     * @param array<mixed> $base
+     * @param array<mixed> $theirs
+     */
+    public static function conflict(array $mine, array $base, array $theirs): bool
+    {
+        return (new self($base, $mine))->conflictsWith(new self($base, $theirs));
+    }
+
     /** Whether both have changed a key, with different results. */
     public function conflictsWith(self $other): bool
     {

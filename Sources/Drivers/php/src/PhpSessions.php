@@ -17,6 +17,8 @@ use InvalidArgumentException;
 final class PhpSessions extends Sessions
 {
     private const IGNORED_START_OPTIONS = ['gc_maxlifetime', 'sid_length', 'sid_bits_per_character'];
+    /** PHP's default for `session.gc_maxlifetime`. */
+    private const STOCK_LIFETIME_SECONDS = 1440;
 
     private Handler $handler;
 
@@ -33,6 +35,11 @@ final class PhpSessions extends Sessions
         }
         $parsed = new Settings($settings);
         $parsed->idle ??= session_get_cookie_params()['lifetime'] ?: null;
+        $lifetime = (int) ini_get('session.gc_maxlifetime');
+        $idle = $parsed->idle ?? Settings::DEFAULT_IDLE_SECONDS;
+        if (!isset($settings['idle']) && !in_array($lifetime, [self::STOCK_LIFETIME_SECONDS, $idle], true)) {
+            IgnoredOptions::ofLifetime($parsed, $idle);
+        }
         $parsed->migratePrefix ??= 'PHPREDIS_SESSION:';
         IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins', 'revoke_closed_accounts']);
         IgnoredOptions::ofStockStore($parsed, ['session.save_path' => str_contains(session_save_path(), '://')]);

@@ -22,7 +22,6 @@ final class Session
     /** The session key under which the adapters keep a lifetime that the app has set. */
     public const LIFETIME_KEY = '_holdfast_lifetime';
     private const REREADS_MAX = 3;
-    private const MERGES_MAX = 200;
     private const PLACEHOLDER_IDLE_SECONDS = 600;
 
     /** The idle timeout for a session that this request creates or logs in. */
@@ -36,19 +35,20 @@ final class Session
     /** Whether concurrent changes are merged even if the setting `lock` is off. */
     public bool $alwaysMerges = false;
     public SessionLock $lock;
+    private SessionWriter $writer;
     private LinkedLogins $linked;
     /** @var array<string> The linked sessions that the stored data names. */
     private array $storedLinks = [];
     private ?string $id = null;
     private string $data = '';
-    /** Null means that the next write is unconditional. */
-    private ?int $version = null;
     private ?string $user = null;
     private bool $isEnded = false;
     /** Whether the id was already superseded at the first read, so that the request has seen none of the data. */
     private bool $wasSuperseded = false;
     /** Whether a later read found the session gone, so that a login missing from the data is not a logout. */
     private bool $wasLostAtRead = false;
+    /** Whether the data is from before the wait for the lock, during which another request changed the id. */
+    private bool $hasFormerData = false;
     private ?HoldfastException $failure = null;
 
     public function __construct(
@@ -58,6 +58,7 @@ final class Session
         public Visitor $visitor,
     ) {
         $this->lock = new SessionLock($backend, $settings);
+        $this->writer = new SessionWriter($backend, $settings, $format, $this->lock);
         $this->linked = new LinkedLogins($backend);
         $this->idle = $settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
     }
@@ -125,8 +126,15 @@ final class Session
             return null;
         }
         return $this->attempt(function () use ($id): ?array {
-            $this->isLookup || $this->lock->acquire($id);
+            $former = null;
+            $this->isLookup || $this->lock->acquire($id, function () use ($id, &$former): void {
+                $former = $this->backend->get($id, $this->visitor->ip, false);
+            });
             $record = $this->read($id);
+            if ($record === Backend::SUPERSEDED && $former instanceof Record) {
+                [$record, $this->hasFormerData] = [$former, true];
+                $this->release();
+            }
             if ($record === Backend::UNKNOWN && $this->adoption()->adopt($id)) {
                 $record = $this->read($id);
             }
@@ -147,13 +155,19 @@ final class Session
         $this->attempt(function () use ($newId, $data): void {
             if ($this->id === null) {
                 $this->isEnded || $this->create($newId, $data, $this->options());
+            } elseif ($this->hasFormerData) {
+                if ($data !== $this->data) {
+                    $this->settings->log("a request's changes were not stored, because its id changed as it waited.");
+                }
+                // A framework that always sends its cookie must not send this id.
+                $this->forget(true);
             } elseif ($data !== $this->data) {
                 $this->update($data);
             }
         });
         $this->release();
         // A request that continues after saving has given up the lock, so its later writes win.
-        $this->version = $this->alwaysMerges ? $this->version : null;
+        $this->writer->merges = $this->alwaysMerges;
     }
 
     /**
@@ -320,9 +334,9 @@ final class Session
         return new Adoption($this->backend, $this->settings, $this->format, $options);
     }
 
-    private function checksVersion(): bool
+    private function startFrom(int $version): void
     {
-        return $this->settings->lock || $this->alwaysMerges;
+        [$this->writer->version, $this->writer->merges] = [$version, $this->lock->isExpected() || $this->alwaysMerges];
     }
 
     /** @return array<mixed>|string The session's values, or the `Backend` constant that says why it is unusable. */
@@ -355,7 +369,7 @@ final class Session
             $this->settings->log("a session that is bound to another address was used from {$this->visitor->ip}.");
         }
         [$this->id, $this->data, $this->user] = [$id, $record->data, $record->user];
-        $this->version = $this->checksVersion() ? $record->version : null;
+        $this->startFrom($record->version);
         return $values;
     }
 
@@ -364,7 +378,8 @@ final class Session
     {
         $this->isEnded = !$this->backend->create($id, $data, $options);
         if (!$this->isEnded) {
-            [$this->id, $this->data, $this->version] = [$id, $data, $this->checksVersion() ? 1 : null];
+            [$this->id, $this->data] = [$id, $data];
+            $this->startFrom(1);
         }
         return !$this->isEnded;
     }
@@ -375,43 +390,35 @@ final class Session
             // The session may be a placeholder from reserve().
             $this->backend->setIdleTimeout($this->id, $this->idle, $this->visitor->ip);
         }
-        $isStored = $this->write($data);
+        $read = fn (): Record|string => $this->read($this->id);
+        $isStored = $this->writer->write($this->id, $data, $this->data, $read, $this->isLookup);
         $this->data = $data;
         $isStored || $this->forget(true);
-    }
-
-    /** Returns false if the session is gone. After a merge, the version stays outdated, so later writes merge too. */
-    private function write(string $data): bool
-    {
-        [$merged, $version] = [$data, $this->version];
-        for ($attempt = 0;; $attempt++) {
-            try {
-                $newVersion = $this->backend->set($this->id, $merged, $version);
-                $this->version = $attempt === 0 && $version !== null ? $newVersion : $this->version;
-                return $newVersion !== null;
-            } catch (HoldfastException $error) {
-                $error->errorCode() === 'CONFLICT' && $attempt < self::MERGES_MAX || throw $error;
-            }
-            $record = $this->read($this->id);
-            // A write that was retried after a lost reply conflicts with itself.
-            if (!$record instanceof Record || $record->data === $merged) {
-                return $record instanceof Record;
-            }
-            $format = $this->format instanceof MergingFormat ? $this->format : throw $error;
-            [$merged, $version] = [$format->merge($data, $this->data, $record->data) ?? throw $error, $record->version];
-        }
     }
 
     /** @param array<string, list<string|int>> $options */
     private function move(#[\SensitiveParameter] string $newId, ?string $data, array $options): bool
     {
         $hasChanged = $data !== null && $data !== $this->data;
-        if (!$this->backend->regenerate($this->id, $newId, $options + ($hasChanged ? ['DATA' => [$data]] : []))) {
-            return false;
+        $change = $hasChanged ? ['DATA' => [$data]] : [];
+        // Another user gets none of the stored data, so only then does a concurrent change not matter.
+        $keepsUser = in_array($this->user, [null, $options['USER'][0] ?? $this->user], true);
+        if ($hasChanged && $keepsUser && $this->writer->merges) {
+            $change['VERSION'] = [$this->writer->version];
+        }
+        try {
+            if (!$this->backend->regenerate($this->id, $newId, $options + $change)) {
+                return false;
+            }
+        } catch (HoldfastException $error) {
+            // The save that follows merges the data.
+            $error->errorCode() === 'CONFLICT' && $hasChanged || throw $error;
+            return $this->move($newId, null, $options);
         }
         $this->lock->follow($this->id = $newId);
         if ($hasChanged) {
-            [$this->data, $this->version] = [$data, $this->version === null ? null : $this->version + 1];
+            $this->data = $data;
+            $this->writer->version++;
         }
         return true;
     }
@@ -420,7 +427,7 @@ final class Session
     {
         $this->release();
         [$this->id, $this->data, $this->user, $this->isEnded] = [null, '', null, $isEnded];
-        $this->wasSuperseded = $this->wasLostAtRead = false;
+        $this->wasSuperseded = $this->wasLostAtRead = $this->hasFormerData = false;
     }
 
     /** @return array<string, list<string|int>> */

@@ -25,6 +25,8 @@ final class Settings
     public float $timeout = 25.0;
     public int $protocol = 2;
     public bool $lock = true;
+    /** In seconds. Null means that a request waits for a long time, and then continues without the lock. */
+    public ?float $lockWait = null;
     public ?int $idle = null;
     public int $absolute = 30 * 86400;
     public ?int $limit = null;
@@ -58,7 +60,8 @@ final class Settings
     {
         foreach ($values as $name => $value) {
             // An environment variable may be empty, and getenv() returns false for a missing one.
-            $isEmpty = in_array($name, ['namespace', 'namespace_since'], true) && in_array($value, ['', false], true);
+            $isEmpty = in_array($name, ['namespace', 'namespace_since', 'lock_wait'], true)
+                && in_array($value, ['', false], true);
             if ($value !== null && !$isEmpty) {
                 $this->{lcfirst(str_replace('_', '', ucwords((string) $name, '_')))} = self::parse("$name", $value);
             }
@@ -89,6 +92,12 @@ final class Settings
     public function isUnnamed(): bool
     {
         return $this->namespace === null || time() < ($this->namespaceSince ?? 0);
+    }
+
+    /** @internal Returns null if the value is not a valid wait for a lock. */
+    public static function waitSeconds(mixed $value): ?float
+    {
+        return is_numeric($value) && $value >= 0 && $value <= 3600 ? (float) $value : null;
     }
 
     /** Writes to the `logger` setting, or to PHP's error log. */
@@ -138,6 +147,7 @@ final class Settings
                 is_numeric($value) && $value > 0 && $value <= 86400 ? (float) $value : null,
                 'a number of seconds above 0 and up to 86400',
             ],
+            'lock_wait' => [self::waitSeconds($value), 'a number of seconds from 0 to 3600'],
             'protocol' => [$integer(2, 3), '2 or 3'],
             'lock', 'migrate', 'count_failed_logins', 'revoke_closed_accounts'
                 => [filter_var($value, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE), 'true or false'],

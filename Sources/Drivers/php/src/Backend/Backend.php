@@ -62,11 +62,15 @@ interface Backend
     public function destroy(string $id): void;
 
     /**
-     * Returns the lock's token, or null if another request still holds the lock after the wait.
+     * Returns the lock's token, null if another request still holds the lock after the wait, or the error of a
+     * failover that has not ended by then.
      *
      * @param int $renewalSeconds How long the lock is kept from expiring.
      */
-    public function lock(string $id, float $waitSeconds, int $renewalSeconds = 0): ?string;
+    public function lock(string $id, float $waitSeconds, int $renewalSeconds = 0): string|HoldfastException|null;
+
+    /** Whether the lock has not expired or passed to another request. */
+    public function isLockHeld(string $id, string $token): bool;
 
     public function unlock(string $id, string $token): void;
 

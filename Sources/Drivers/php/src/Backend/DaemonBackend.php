@@ -90,17 +90,29 @@ final class DaemonBackend implements Backend
         $this->connection->call(['SESSION.DESTROY', $id]);
     }
 
-    public function lock(#[\SensitiveParameter] string $id, float $waitSeconds, int $renewalSeconds = 0): ?string
-    {
-        $wait = max(1, (int) ($waitSeconds * 1000));
+    public function lock(
+        #[\SensitiveParameter] string $id,
+        float $waitSeconds,
+        int $renewalSeconds = 0,
+    ): string|HoldfastException|null {
+        $wait = (int) ceil($waitSeconds * 1000);
         $reply = $this->callPreferring(
             ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'WAIT', $wait, 'SCOPE', 'CONNECTION'],
             $renewalSeconds > 0 ? ['RENEW', 1000 * $renewalSeconds] : null,
             [],
-            ['LOCKBUSY', 'UNREPLICATED', 'NOSESSION']
+            ['LOCKBUSY', 'NOSESSION', 'NOMASTER', 'UNCERTAIN', 'UNREPLICATED']
         );
-        // Only a busy lock is worth another attempt. Otherwise the version check protects the write.
-        return is_array($reply) ? $reply[0] : ($reply->errorCode() === 'LOCKBUSY' ? null : '');
+        return is_array($reply) ? $reply[0] : match ($reply->errorCode()) {
+            'LOCKBUSY' => null,
+            'NOSESSION' => '',
+            default => $reply,
+        };
+    }
+
+    public function isLockHeld(#[\SensitiveParameter] string $id, string $token): bool
+    {
+        $command = ['SESSION.EXTEND', $id, $token, self::LOCK_MILLISECONDS];
+        return $token !== '' && $this->connection->call($command, ['NOSESSION', 'UNREPLICATED']) === 1;
     }
 
     public function unlock(#[\SensitiveParameter] string $id, string $token): void

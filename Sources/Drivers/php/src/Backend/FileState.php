@@ -49,7 +49,7 @@ final class FileState implements State
     public function lock(string $id, float $waitSeconds): ?string
     {
         $name = $this->prefix . hash('sha256', $id) . '.lock';
-        for ($deadline = microtime(true) + $waitSeconds; microtime(true) < $deadline; usleep(self::POLL_MICROSECONDS)) {
+        for ($deadline = microtime(true) + $waitSeconds;; usleep(self::POLL_MICROSECONDS)) {
             $file = $this->open($name);
             // The previous holder may have deleted the file since it was opened.
             if (flock($file, LOCK_EX | LOCK_NB) && fstat($file)['nlink'] > 0) {
@@ -57,8 +57,10 @@ final class FileState implements State
                 return $name;
             }
             fclose($file);
+            if (microtime(true) >= $deadline) {
+                return null;
+            }
         }
-        return null;
     }
 
     public function unlock(string $token): void

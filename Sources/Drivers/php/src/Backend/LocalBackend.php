@@ -128,6 +128,11 @@ final class LocalBackend implements Backend
         return $this->state->lock($id, $waitSeconds);
     }
 
+    public function isLockHeld(string $id, string $token): bool
+    {
+        return true;
+    }
+
     public function unlock(string $id, string $token): void
     {
         $this->state->unlock($token);

@@ -15,7 +15,7 @@ use SessionHandlerInterface;
 /** @internal Reads and writes for the Store. Apps can also reach other sessions by id through it. */
 final class Handler implements SessionHandlerInterface
 {
-    /** Laravel's own drivers do not lock, and the changes of a request that stops waiting are merged. */
+    /** Without `lock_wait`. Laravel's own drivers do not lock, so the request then continues. */
     private const LOCK_WAIT_SECONDS = 60;
 
     /** The Store's session and its current id. */

@@ -54,6 +54,7 @@ final class HoldfastServiceProvider extends ServiceProvider
     public function boot(): void
     {
         $this->publishes([self::CONFIG => $this->app->configPath('holdfast.php')], 'holdfast');
+        $this->app['router']->aliasMiddleware(LockSession::ALIAS, LockSession::class);
         $events = $this->app['events'];
         $events->listen(Events\Login::class, [AuthListener::class, 'onLogin']);
         $events->listen([Events\Logout::class, Events\CurrentDeviceLogout::class], [AuthListener::class, 'onLogout']);

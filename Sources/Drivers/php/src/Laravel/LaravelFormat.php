@@ -60,6 +60,13 @@ final class LaravelFormat implements LinkingFormat
         return $this->encode((new Changes($base, $mine))->applyTo($theirs));
     }
 
+    public function overwrites(string $mine, string $base, string $theirs): bool
+    {
+        $own = array_flip(['_previous', '_flash', LinkedLogins::KEY]);
+        $decode = fn (string $data): array => array_diff_key($this->decode($data, true) ?? [], $own);
+        return Changes::conflict(...array_map($decode, [$mine, $base, $theirs]));
+    }
+
     /** Laravel's Redis driver goes through the cache, which serializes the data once more. */
     public function unwrap(string $value): ?string
     {

@@ -11,6 +11,7 @@ use Holdfast\Session;
 use Holdfast\Visitor;
 use Illuminate\Contracts\Encryption\Encrypter;
 use Illuminate\Http\Request;
+use Illuminate\Routing\Route;
 use Illuminate\Session\Store as BaseStore;
 use Symfony\Component\HttpFoundation\Response;
 
@@ -143,6 +144,8 @@ final class Store extends BaseStore
             $this->handler->session = $this->isCopy && $this->request === null
                 ? $this->handler->newLookup()
                 : $this->handler->newSession($visitor);
+            $route = $this->request?->route();
+            $route instanceof Route && LockSession::apply($route, $this->handler->session->lock);
             $this->configuredMinutes = config('session.lifetime');
             $this->resetIdleTimeout();
         }

@@ -64,6 +64,11 @@ final class NativeFormat implements MergingFormat
             : PhpSerializer::encode($changes->applyTo($theirs));
     }
 
+    public function overwrites(string $mine, string $base, string $theirs): bool
+    {
+        return false;
+    }
+
     public function unwrap(string $value): ?string
     {
         return $value;

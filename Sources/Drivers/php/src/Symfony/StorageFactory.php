@@ -26,6 +26,8 @@ use WeakMap;
 /** The service `holdfast.storage_factory`, for the option `framework.session.storage_factory_id`. */
 final class StorageFactory implements SessionStorageFactoryInterface
 {
+    /** The route default that skips the lock (false), takes it (true), or takes it with its own wait in seconds. */
+    private const LOCK_ATTRIBUTE = '_session_lock';
     /** With Symfony's default of 0, the time of last use would turn every read into a write. */
     private const METADATA_THRESHOLD_SECONDS = 60;
 
@@ -117,6 +119,11 @@ final class StorageFactory implements SessionStorageFactoryInterface
         $session = new Session($this->backend, $this->settings, new SymfonyFormat(), $this->visitor());
         $session->isLookup = !$session->visitor->isRequest;
         $session->ignoresBinding = $session->isLookup && !$this->isServing;
+        $choice = $this->requests->getMainRequest()?->attributes->get(self::LOCK_ATTRIBUTE);
+        if ($choice !== null) {
+            $session->lock->choose($choice !== false, is_bool($choice) ? null : Settings::waitSeconds($choice)
+                ?? throw new InvalidArgumentException('"_session_lock" must be true, false, or 0 to 3600 seconds.'));
+        }
         return $session;
     }
 }

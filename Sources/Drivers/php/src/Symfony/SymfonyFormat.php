@@ -53,6 +53,12 @@ final class SymfonyFormat implements LinkingFormat
         return PhpSerializer::encode($values);
     }
 
+    public function overwrites(string $mine, string $base, string $theirs): bool
+    {
+        $attributes = fn (string $data): array => (array) ($this->decode($data)[self::ATTRIBUTES] ?? []);
+        return Changes::conflict(...array_map($attributes, [$mine, $base, $theirs]));
+    }
+
     public function unwrap(string $value): ?string
     {
         return $value;
