@@ -21,8 +21,8 @@ if importlib.util.find_spec("holdfast_sessions") is None:
 from django.contrib import auth
 
 from holdfast_sessions import (
-    Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, django_accounts, django_checks,
-    django_connection, django_helpers,
+    Device, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError, django_accounts,
+    django_checks, django_connection, django_helpers,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.data import MISSING
@@ -36,15 +36,16 @@ from holdfast_sessions.django_helpers import (
 from holdfast_sessions.django_middleware import ASGIMiddleware, SessionMiddleware
 from holdfast_sessions.django_store import SessionStore
 from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS
+from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
 from holdfast_sessions.session_writer import MERGES_MAX
 
 __all__ = [
     "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "ASGIMiddleware", "Device",
-    "Revocation", "RevocationEvent", "SessionConflictError", "SessionLimitError", "SessionMiddleware", "SessionStore",
-    "acount_failed_login", "adevices", "aend", "alog_out_everywhere", "alogin_failed", "alogout_everywhere",
-    "alogout_others", "arevoke", "cached_database_sessions", "call", "count_failed_login", "database_sessions",
-    "devices", "end", "log_out_everywhere", "login_failed", "logout_everywhere", "logout_others", "on_revocation",
-    "revoke", "watch",
+    "Revocation", "RevocationEvent", "SessionBusyError", "SessionConflictError", "SessionLimitError",
+    "SessionMiddleware", "SessionStore", "acount_failed_login", "adevices", "aend", "alog_out_everywhere",
+    "alogin_failed", "alogout_everywhere", "alogout_others", "arevoke", "cached_database_sessions", "call",
+    "count_failed_login", "database_sessions", "devices", "end", "log_out_everywhere", "login_failed",
+    "logout_everywhere", "logout_others", "on_revocation", "revoke", "session_lock", "session_lock_exempt", "watch",
 ]
 
 # As in earlier releases, replacing `_redis` or the lock times in this module takes effect.

@@ -27,8 +27,8 @@ import flask
 from flask.json.tag import TaggedJSONSerializer
 
 from holdfast_sessions import (
-    Device, FallbackSession, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, flask_fallback,
-    flask_guest_cookie, flask_login_support, flask_users, namespaces, users,
+    Device, FallbackSession, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError,
+    flask_fallback, flask_guest_cookie, flask_login_support, flask_users, namespaces, users,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
@@ -40,6 +40,7 @@ from holdfast_sessions.flask_state import (
     REQUEST_ATTRIBUTE, Configuration, RequestState, Session, changeable_state, current_state, is_copy,
 )
 from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
+from holdfast_sessions.lock_policy import policy_of, session_lock, session_lock_exempt
 from holdfast_sessions.operation import Operation
 from holdfast_sessions.options import Options
 from holdfast_sessions.session_writer import MERGES_MAX
@@ -47,7 +48,8 @@ from holdfast_sessions.visitor import Visitor
 
 __all__ = [
     "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast", "Revocation",
-    "RevocationEvent", "Session", "SessionConflictError", "SessionLimitError", "cookie_sessions",
+    "RevocationEvent", "Session", "SessionBusyError", "SessionConflictError", "SessionLimitError", "cookie_sessions",
+    "session_lock", "session_lock_exempt",
 ]
 
 
@@ -264,9 +266,10 @@ class Holdfast(SavingInterface):
 
     def _new_state(self, cookie: str | None) -> RequestState:
         state = RequestState(configuration := self._configuration, cookie)
-        if configuration.options.lock:
-            state.lifecycle.lock = SessionLock(
-                configuration.client.keep_alive, configuration.options.timeout, LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+        options = configuration.options
+        state.lifecycle.lock = SessionLock(
+            configuration.client.keep_alive, lambda: policy_of(_view(), options.lock, options), options.timeout,
+            LOCK_MILLISECONDS, WAIT_MILLISECONDS)
         return state
 
     def _on_flask_login(self) -> None:
@@ -321,6 +324,10 @@ def _login(state: RequestState, operation: Callable[[Data], Operation[None]]) ->
 def _call_serializer(method: Callable[[Any], Any], value: Any) -> Any:
     # Inside the test client's session_transaction, Flask 2.2's JSON provider fails on the hidden request context.
     return method(value) if flask.has_request_context() else contextvars.Context().run(method, value)
+
+
+def _view() -> object:
+    return flask.current_app.view_functions.get(flask.request.endpoint or "") if flask.has_request_context() else None
 
 
 def _visitor(request: flask.Request) -> Visitor:

@@ -32,7 +32,8 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from holdfast_sessions import (
-    ConfigurationError, Device, Revocation, RevocationEvent, SessionConflictError, SessionLimitError, namespaces, users,
+    ConfigurationError, Device, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError,
+    lock_policy, namespaces, users,
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
@@ -40,14 +41,16 @@ from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, cust
 from holdfast_sessions.errors import error_page, is_outage
 from holdfast_sessions.lifecycle import Lifecycle
 from holdfast_sessions.lock import SessionLock
+from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
 from holdfast_sessions.migration import PreviousStore
 from holdfast_sessions.options import DEFAULT_SOCKET, Options
+from holdfast_sessions.starlette_routes import endpoint_of
 from holdfast_sessions.starlette_state import RequestState, Session, UnloadedSession
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "Device", "Holdfast", "Revocation", "RevocationEvent", "SessionConflictError", "SessionLimitError",
-    "SessionMiddleware", "Starsessions",
+    "Device", "Holdfast", "Revocation", "RevocationEvent", "SessionBusyError", "SessionConflictError",
+    "SessionLimitError", "SessionMiddleware", "Starsessions", "session_lock", "session_lock_exempt",
 ]
 
 _SCOPE_KEY = "holdfast"
@@ -235,8 +238,11 @@ class SessionMiddleware:
         if scope["type"] == "websocket":
             await self._run_websocket(request, receive, send)
             return
-        if holdfast._options.lock:
-            lifecycle.lock = SessionLock(holdfast._client.keep_alive, holdfast._options.timeout)
+        options = holdfast._options
+        endpoint = endpoint_of(scope.get("app", self.app), scope) if lock_policy.has_marked_views else None
+        policy, lifecycle.expects_lock = lock_policy.policy_of(endpoint, options.lock, options), options.lock
+        if policy.locks:
+            lifecycle.lock = SessionLock(holdfast._client.keep_alive, lambda: policy, options.timeout)
         try:
             await self._run_http(request, receive, send)
         finally:

@@ -3,7 +3,9 @@
 
 Only the names that this module exports are public.
 """
-from .errors import ConfigurationError, SessionConflictError, SessionLimitError, SessionUnavailableError, is_outage
+from .errors import (
+    ConfigurationError, SessionBusyError, SessionConflictError, SessionLimitError, SessionUnavailableError, is_outage,
+)
 from .events import RevocationEvent
 from .fallback import FallbackSession
 from .memory import clear_memory
@@ -11,6 +13,6 @@ from .users import Device, Revocation
 
 __version__ = "1.2.1"
 __all__ = [
-    "ConfigurationError", "Device", "FallbackSession", "Revocation", "RevocationEvent", "SessionConflictError",
-    "SessionLimitError", "SessionUnavailableError", "clear_memory", "is_outage",
+    "ConfigurationError", "Device", "FallbackSession", "Revocation", "RevocationEvent", "SessionBusyError",
+    "SessionConflictError", "SessionLimitError", "SessionUnavailableError", "clear_memory", "is_outage",
 ]

@@ -84,6 +84,11 @@ class DataFormat:
             warn_about_zero()
         return None
 
+    def overwrites(self, data: Data, base: Data, stored: Data) -> bool:
+        """Returns whether `data` and `stored` have changed one key of `base` in different ways."""
+        return any(len({self._member(each, key) for each in (data, base, stored)}) == 3
+                   for key in data.keys() | base.keys())
+
     def rebase(self, data: Data, base: Data, stored: Data) -> None:
         """Updates `data` with the changes from `base` to `stored`, except for keys that `data` has changed too."""
         for key in base.keys() | stored.keys():

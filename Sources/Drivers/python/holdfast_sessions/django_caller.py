@@ -11,8 +11,10 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote
 
+from django.conf import settings
 from django.core import signals
 from django.http import HttpRequest, parse_cookie
+from django.urls import Resolver404, resolve
 
 from . import django_checks
 from .visitor import Visitor
@@ -89,6 +91,16 @@ def serving(caller: Caller) -> Iterator[None]:
 def visitor_of(request: HttpRequest | None) -> Visitor:
     meta = getattr(request, "META", {})
     return Visitor.from_request(meta.get("REMOTE_ADDR"), meta.get("HTTP_USER_AGENT"))
+
+
+def view_of(request: HttpRequest | None) -> object:
+    """Middleware can read the session before Django has resolved the URL."""
+    match = getattr(request, "resolver_match", None)
+    urlconf = getattr(request, "urlconf", getattr(settings, "ROOT_URLCONF", None))
+    if match is None and request is not None and urlconf:
+        with contextlib.suppress(Resolver404):
+            match = resolve(request.path_info, urlconf)
+    return match and match.func
 
 
 def knows_all_visitors() -> bool:

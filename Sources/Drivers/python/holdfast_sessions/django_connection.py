@@ -2,10 +2,12 @@
 """Runs operations on the client that Django's settings describe."""
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from . import django_settings
 from .lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
+from .lock_policy import LockPolicy
 from .operation import Operation, T
 from .options import Options
 
@@ -27,5 +29,5 @@ def call(*words: Any) -> Any:
     return django_settings.client(django_settings.options()).call(*words, backend=backend())
 
 
-def new_lock(options: Options) -> SessionLock:
-    return SessionLock(django_settings.client(options).keep_alive, options.timeout, *lock_milliseconds())
+def new_lock(options: Options, policy: Callable[[], LockPolicy]) -> SessionLock:
+    return SessionLock(django_settings.client(options).keep_alive, policy, options.timeout, *lock_milliseconds())

@@ -48,7 +48,7 @@ class SessionMiddleware(DjangoMiddleware):
         super().process_request(request)
         if isinstance(session := request.session, SessionStore):
             session._request, session._state.is_lookup = request, False
-            session.is_locking = bool(session._state.options.lock)
+            session.is_locking, session._may_lock = bool(session._state.options.lock), True
 
     def process_exception(self, _: HttpRequest, exception: BaseException | None) -> HttpResponse | None:
         if page := error_page(exception):

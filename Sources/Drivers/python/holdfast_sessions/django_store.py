@@ -17,11 +17,12 @@ from .django_caller import visitor_of
 from .django_connection import new_lock, run
 from .errors import SessionLimitError
 from .lifecycle import Lifecycle
+from .lock_policy import policy_of
 from .operation import Operation, T
 
 _EXPIRY_KEY = "_session_expiry"
 _LOGIN_KEYS = (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY)
-_REQUEST_ATTRIBUTES = ("_state", "_request", "_caller", "_rejection", "failure", "is_locking")
+_REQUEST_ATTRIBUTES = ("_state", "_request", "_caller", "_rejection", "failure", "is_locking", "_may_lock")
 
 
 class SessionStore(SessionBase):
@@ -41,6 +42,8 @@ class SessionStore(SessionBase):
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
         self.is_locking = False
+        # Whether a view's `session_lock` takes effect.
+        self._may_lock = False
         #: The error of the last operation, if it failed.
         self.failure: redis.RedisError | None = None
         self._rejection: SessionLimitError | None = None
@@ -101,8 +104,9 @@ class SessionStore(SessionBase):
         if self.failure and self._request is not None:
             # Another attempt could make the request wait for another timeout.
             raise self.failure
-        if self.is_locking and not self._state.lock:
-            self._state.lock = new_lock(self._state.options)
+        if (self.is_locking or self._may_lock) and not self._state.lock:
+            policy = policy_of(django_caller.view_of(self._request), self.is_locking, self._state.options)
+            self._state.lock = new_lock(self._state.options, lambda: policy)
         data = self._run(self._state.load())
         # A fixed expiry date must not slide with the idle timeout.
         if data.get(_EXPIRY_KEY) and self._idle_seconds(data) <= 0:
@@ -154,7 +158,7 @@ class SessionStore(SessionBase):
 
     def release(self) -> None:
         """Releases the session's lock early, so that its next request can start."""
-        self.is_locking = False
+        self.is_locking = self._may_lock = False
         if self._state.lock:
             run(self._state.release())
 

@@ -46,8 +46,14 @@ class _ResponseError(redis.ResponseError, SessionUnavailableError):
     pass
 
 
+class SessionBusyError(_ResponseError):
+    """Another request held the session's lock for too long, or changed the same key while this one had no lock."""
+
+
 def raise_as_own(error: redis.RedisError) -> NoReturn:
     """Raises an error of the driver's connection. An outage keeps its redis-py class."""
+    if error_code(error) == "LOCKBUSY":
+        raise SessionBusyError(*error.args) from error
     if is_outage(error):
         for own in (_AuthenticationError, _ConnectionError, _TimeoutError, _ResponseError):
             if isinstance(error, own.__bases__[0]):

@@ -4,62 +4,104 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
-import math
 import threading
+import time
 import weakref
 from collections.abc import Callable
+from typing import Any
 
 import redis
 
 from .errors import error_code, logger
+from .lock_policy import LockPolicy
 from .operation import Operation, fields, send
 
 LOCK_MILLISECONDS = 30_000
 WAIT_MILLISECONDS = 15_000
-# Together, the waits outlast a lock that is no longer extended.
+# Without `lock_wait`, this many waits outlast a lock that is no longer extended.
 _WAITS = 3
+_FAILOVER_CODES = ("NOMASTER", "UNCERTAIN", "UNREPLICATED")
+_FAILOVER_POLL_SECONDS = 0.1
 _EXTENSIONS_PER_TTL = 6
 # Bounds the lock of a request that hangs.
 _HOLD_SECONDS_MAX = 3600
 # Weak, because the lock of a session that was dropped without a release must expire.
 _acquired: contextvars.ContextVar[tuple[weakref.ref[SessionLock], ...]] = contextvars.ContextVar(
     "holdfast_locks", default=())
+# The locks of this process, by session id.
+_holders: weakref.WeakValueDictionary[str, SessionLock] = weakref.WeakValueDictionary()
 
 
 class SessionLock:
     def __init__(
-        self, keep_alive: Callable[[SessionLock], Callable[[], object]], timeout: float, ttl: int = LOCK_MILLISECONDS,
-        wait: int = WAIT_MILLISECONDS,
+        self, keep_alive: Callable[[SessionLock], Callable[[], object]], policy: Callable[[], LockPolicy],
+        timeout: float, ttl: int = LOCK_MILLISECONDS, wait: int = WAIT_MILLISECONDS,
     ) -> None:
-        """`keep_alive` and `timeout`, in seconds, are the client's; `ttl` and `wait` are in milliseconds."""
+        """`keep_alive` and `timeout`, in seconds, are the client's; `ttl` and `wait` are in milliseconds.
+
+        `policy` is called at the first read, because only then is the request's view known.
+        """
+        self.is_wanted = False
+        self._policy = policy
         self.extension_seconds = ttl / 1000 / _EXTENSIONS_PER_TTL
         self.extensions_max = int(_HOLD_SECONDS_MAX / self.extension_seconds)
         self._keep_alive = keep_alive
         self._stop_extending: Callable[[], object] = lambda: None
         self._ttl = ttl
         # The daemon must reply before the connection times out.
-        self._wait = max(1, min(wait, int(timeout * 600)))
-        self._attempts = math.ceil(_WAITS * wait / self._wait)
+        self._attempt_seconds = min(wait / 1000, timeout * 0.6)
+        self._default_wait = _WAITS * wait / 1000
         self._held: tuple[str, bytes] | None = None
         self._owner: object = None
 
-    def acquire(self, session_id: str) -> Operation[None]:
-        """Does nothing if this request or one that encloses it holds the lock, or if the session does not exist."""
-        if self._held or self._enclosing(session_id):
-            return
-        for remaining in reversed(range(self._attempts)):
+    def acquire(self, session_id: str, peek: Callable[[], Operation[Any]]) -> Operation[Any]:
+        """Does nothing if this request or one that encloses it holds the lock, or if the session does not exist.
+
+        Runs `peek` before it waits, and returns that result.
+        """
+        self.is_wanted, wait = self._policy()
+        if not self.is_wanted or self._held or self._enclosing(session_id):
+            return None
+        wait = self._default_wait if wait is None else wait
+        deadline, peeked = time.monotonic() + wait, None
+        outage_end: float | None = time.monotonic() + self._attempt_seconds
+        # A lock of this process is known to be busy without asking.
+        is_waiting = wait > 0 and session_id in _holders
+        if is_waiting:
+            peeked = yield from peek()
+        while True:
+            now = time.monotonic()
+            seconds = min(deadline, outage_end or now + self._attempt_seconds) - now
             try:
-                reply = yield from send(
-                    "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", self._wait, ignore=("NOSESSION",))
+                yield from self._request(session_id, max(1, int(seconds * 1000) + 1) if is_waiting else 0)
+                return peeked
             except redis.ResponseError as error:
-                if error_code(error) != "LOCKBUSY" or not remaining:
+                now = time.monotonic()
+                if error_code(error) == "LOCKBUSY" and now < deadline:
+                    outage_end = None
+                elif error_code(error) in _FAILOVER_CODES and (outage_end is None or now < outage_end):
+                    outage_end = outage_end or now + self._attempt_seconds
+                    # A failover delays the holder too, so it does not count toward the wait.
+                    deadline = now + max(wait, _FAILOVER_POLL_SECONDS)
+                else:
                     raise
-            else:
-                if reply:
-                    self._held, self._owner = (session_id, fields(reply)[0]), _task_or_thread()
-                    _acquired.set(tuple(map(weakref.ref, {*_held_locks(), self})))
-                    self._stop_extending = self._keep_alive(self)
-                return
+            if not is_waiting:
+                is_waiting, peeked = True, (yield from peek())
+
+    def _request(self, session_id: str, milliseconds: int) -> Operation[None]:
+        reply = yield from send(
+            "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", milliseconds, ignore=("NOSESSION",))
+        if reply:
+            self._held, self._owner = (session_id, fields(reply)[0]), _task_or_thread()
+            _holders[session_id] = self
+            _acquired.set(tuple(map(weakref.ref, {*_held_locks(), self})))
+            self._stop_extending = self._keep_alive(self)
+
+    def is_held(self, session_id: str | None) -> Operation[bool]:
+        """Asks the daemon, because the lock of a stalled process expires unnoticed."""
+        held = (self._enclosing(session_id) or self)._held
+        codes = ("NOSESSION", "UNREPLICATED")
+        return held is not None and (yield from send("SESSION.EXTEND", *held, self._ttl, ignore=codes)) == 1
 
     def extend(self) -> Operation[None]:
         """Never fails: the next extension may succeed, and a request that loses its lock still merges its changes."""
@@ -80,6 +122,7 @@ class SessionLock:
         held, self._held = self._held, None
         self._stop_extending()
         if held:
+            _holders.pop(held[0], None)
             try:
                 yield from send("SESSION.UNLOCK", *held, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
             except redis.RedisError as error:

@@ -25,6 +25,7 @@ SETTING_NAMES = {
     "timeout": "HOLDFAST_TIMEOUT",
     "protocol": "HOLDFAST_PROTOCOL",
     "lock": "HOLDFAST_SESSION_LOCK",
+    "lock_wait": "HOLDFAST_SESSION_LOCK_WAIT",
     "days": "HOLDFAST_SESSION_DAYS",
     "limit": "HOLDFAST_SESSION_LIMIT",
     "limit_policy": "HOLDFAST_SESSION_LIMIT_POLICY",
@@ -59,12 +60,14 @@ class Options:
     namespace: str | None = None
     namespace_since: date | str | None = None
     guest_ids: Sequence[object] | None = None
+    lock_wait: float | None = None
 
     def __post_init__(self) -> None:
         _require("url", isinstance(self.url, (str, os.PathLike)) and self.url != "", "a socket path or a URL")
         _require("password", self.password is None or isinstance(self.password, str), "a string")
         _require("timeout", _is_positive(self.timeout), "a positive number of seconds")
         _require("protocol", self.protocol in (2, 3), "2 or 3")
+        _require("lock_wait", is_wait(self.lock_wait), "a number of seconds from 0 to 3600")
         _require("days", _is_positive(self.days), "a positive number of days")
         is_limit = self.limit is None or (type(self.limit) is int and 1 <= self.limit <= 10_000)
         _require("limit", is_limit, "None or an integer from 1 to 10000")
@@ -141,6 +144,10 @@ def _moment(value: object) -> datetime | None:
     if isinstance(value, datetime):
         return value.astimezone(timezone.utc)
     return datetime.combine(value, time(), _EARLIEST_TIME_ZONE) if isinstance(value, date) else None
+
+
+def is_wait(value: object) -> bool:
+    return value is None or (isinstance(value, (int, float)) and not isinstance(value, bool) and 0 <= value <= 3600)
 
 
 def _is_positive(value: object) -> bool:

@@ -81,8 +81,10 @@ class SessionReader(SessionState):
         """Returns the session's fields, and whether the previous store could have the session instead."""
         if self.id is None or not SESSION_ID.fullmatch(self.id):
             return None, True
+        former = None
         if self.lock:
-            yield from self.lock.acquire(self.id)
+            former = yield from self.lock.acquire(self.id, self._peek)
+            self.expects_lock = self.lock.is_wanted or self.options.lock
         activity = ("NOTOUCH",) if self.is_lookup else ("SLIDE", _SLIDE_SECONDS)
         try:
             reply = yield from self._get("REASON", *activity)
@@ -93,7 +95,11 @@ class SessionReader(SessionState):
                 logger.warning("Cannot read a bound session because there is no client IP address. Configure the "
                                "framework to take it from your proxy; in Channels, add holdfast_django.ASGIMiddleware.")
             is_replaced = str(error).startswith("NOSESSION regenerated")
-            self.is_detached = is_replaced and superseded.is_protected(str(error))
+            is_superseded = is_replaced and superseded.is_protected(str(error))
+            if is_superseded and former and not fields(former)[4]:
+                self._has_former_data = True
+                return fields(former), False
+            self.is_detached = is_superseded
             self._was_superseded = self.is_detached and not self._is_loaded
             return None, error_code(error) == "NOSESSION" and not is_replaced
         return fields(reply), False

@@ -24,6 +24,8 @@ class SessionState:
         self.options = options
         self.visitor = Visitor()
         self.lock: SessionLock | None = None
+        # This is a request that should hold the lock, so without it, a save must not overwrite another change.
+        self.expects_lock = False
         self.id = self.cookie = cookie or None
         # The user in whose index the daemon keeps the session.
         self.user: str | None = None
@@ -52,6 +54,8 @@ class SessionState:
         self._is_loaded = False
         # The id was already superseded at the first read, so this request has seen none of the session's data.
         self._was_superseded = False
+        # The data is from before the wait for the lock, during which another request changed the id.
+        self._has_former_data = False
         self._version = 0
         # The encoded data as this request last read or wrote it, and the user whom it identifies.
         self._base = b""

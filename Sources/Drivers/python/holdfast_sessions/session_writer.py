@@ -2,19 +2,28 @@
 """The commands that change a stored session, with their retries after a conflict."""
 from __future__ import annotations
 
+import functools
 import secrets
 from typing import Any
 
 import redis
 
 from .data import Data
-from .errors import SessionConflictError, SessionLimitError, error_code
+from .errors import SessionBusyError, SessionConflictError, SessionLimitError, error_code, logger
 from .operation import SESSION_ID, Operation, fields, send, text
 from .session_reader import UNKNOWN_CODES, SessionReader
 
-# The daemon merges JSON, so only other formats use these attempts. One competing request wins each of them.
+# One competing request wins each attempt. JSON usually needs two, because the daemon merges it.
 MERGES_MAX = 64
 _CONFLICT = "The session was not saved because other requests kept changing it. Enable session locking."
+_BUSY = "LOCKBUSY the session was not saved, because another request changed the same key while this one had no lock"
+
+
+@functools.cache
+def _warn_about_conflict() -> None:
+    """Logs once per process."""
+    logger.warning("Two requests had a conflict over one session key, and the earlier change was overwritten. Set "
+                   "lock (HOLDFAST_SESSION_LOCK), and lock in every view that changes the session.")
 
 
 def random_id() -> str:
@@ -46,14 +55,20 @@ class SessionWriter(SessionReader):
 
     def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
         former_idle = self._idle_seconds(self._format.loads(self._base))
-        for _ in range(MERGES_MAX):
+        for attempt in range(MERGES_MAX):
+            # The daemon's merge reports no overwrite, so a change is first compared with the stored data.
+            merges = encoded == self._base or (attempt > 0 and not self.expects_lock)
             try:
-                # The version stays the one that was read: after a merge, a newer one has keys that `data` lacks.
-                yield from send("SESSION.SET", self.id, encoded, "VERSION", self._version, "MERGE", self._base,
-                                ignore=("UNREPLICATED",))
+                version = yield from send("SESSION.SET", self.id, encoded, "VERSION", self._version,
+                                          *(("MERGE", self._base) if merges else ()), ignore=("UNREPLICATED",))
+                # After a merge, the version stays, because the new one has keys that `data` lacks.
+                self._version = self._version if merges else version or self._version
                 break
             except redis.ResponseError as error:
                 if error_code(error) in UNKNOWN_CODES:
+                    if self._has_former_data and encoded != self._base:
+                        logger.warning("A request's changes were not stored, because the session's id changed while "
+                                       "it waited for the lock.")
                     return self._detach()
                 if error_code(error) != "CONFLICT":
                     raise
@@ -76,7 +91,12 @@ class SessionWriter(SessionReader):
         found = fields(reply)
         if (stored := self._format.decode(found[0])) is None:
             raise SessionConflictError("The session was not saved because another client has stored unreadable data.")
-        self._format.rebase(data, self._format.loads(self._base), stored)
+        base = self._format.loads(self._base)
+        if self._format.overwrites(data, base, stored):
+            if self.expects_lock and not (self.lock and (yield from self.lock.is_held(self.id))):
+                raise SessionBusyError(_BUSY)
+            _warn_about_conflict()
+        self._format.rebase(data, base, stored)
         self._note_read(found, stored)
         return True
 
