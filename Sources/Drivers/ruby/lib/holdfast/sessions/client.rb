@@ -12,7 +12,6 @@ module Holdfast
       UNUSED_ID = '0' * 32
       USER_BYTES_MAX = 256
       LOCK_TTL_MILLISECONDS = 30_000
-      LOCK_WAIT_MILLISECONDS_MAX = 600_000
       # For this long, a request with a replaced id may be concurrent with the one that replaced it.
       SUPERSEDED_MILLISECONDS = 10_000
 
@@ -136,11 +135,13 @@ module Holdfast
         ['', '*'].include?(name) ? 0 : Hash[*call('SESSION.LOGIN', name, 'FAIL', ip:)].fetch('fail')
       end
 
-      # Returns the token, or nil if the id has no session. The wait ends before the connection would time out.
-      def lock(id)
-        wait = [(settings[:timeout].to_f * 900).to_i, LOCK_WAIT_MILLISECONDS_MAX].min
-        ignoring('NOSESSION') { call('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait:).first }
+      # Returns the token, or nil if the id has no session. The caller logs the error of its last attempt.
+      def lock(id, wait_seconds = 0)
+        wait = (wait_seconds * 1000).ceil
+        ignoring('NOSESSION') { call('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait:, is_logged: false).first }
       end
+
+      def log_failure(command, error) = settings.log("#{command} failed on #{settings.name}: #{error.message}")
 
       # Never fails: the error is logged, and the next renewal follows before the lock expires.
       def extend_lock(id, token)
@@ -161,12 +162,12 @@ module Holdfast
       def labeled_selector = [settings.selector, *(settings.known_label if settings.namespace.adopts?)].join(',')
 
       # Turns `ip: '::1', login: true, user: nil` into `IP ::1 LOGIN`.
-      def call(*command, **options)
+      def call(*command, is_logged: true, **options)
         words = options.compact.flat_map { |name, value| value == true ? [name.upcase] : [name.upcase, *value] }
         ask(*command, *words)
       rescue Redis::BaseError, *Connection::NETWORK_ERRORS, *tls_errors => e
         error = translate(e)
-        settings.log("#{command[0]} failed on #{settings.name}: #{error.message}") unless expected?(error)
+        log_failure(command[0], error) if is_logged && !expected?(error)
         raise error, cause: nil
       end
 

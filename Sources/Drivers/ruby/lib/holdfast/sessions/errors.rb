@@ -5,7 +5,7 @@ module Holdfast
   module Sessions
     # A command failed. The message starts with the error code.
     class Error < Redis::CommandError
-      OUTAGE_CODES = %w[NOMASTER OVERLOADED UNCERTAIN UNREPLICATED LOCKBUSY].freeze
+      OUTAGE_CODES = %w[NOMASTER OVERLOADED UNCERTAIN UNREPLICATED].freeze
 
       # Converts an error reply. Redis quotes the arguments of an unknown command, which include the session id.
       def self.for(reply)
@@ -16,6 +16,7 @@ module Holdfast
           Error.new('NOAUTH Holdfast requires a password; set the password option')
         when /\AERR .*is not a valid option/ then UnknownOptionError.new(reply)
         when /\ASESSIONLIMIT/ then SessionLimitError.new(reply)
+        when /\ALOCKBUSY/ then SessionBusyError.new(reply)
         else (OUTAGE_CODES.include?(reply[/\A\w+/]) ? UnavailableError : Error).new(reply)
         end
       end
@@ -26,6 +27,9 @@ module Holdfast
 
     # Sessions are temporarily unavailable. The middleware responds with status 503.
     class UnavailableError < Error; end
+
+    # Another request held the session's lock for too long, or changed the same key while this one had no lock.
+    class SessionBusyError < UnavailableError; end
 
     # The daemon is too old for one of a command's options.
     class UnknownOptionError < Error; end

@@ -7,7 +7,7 @@ module Holdfast
     class Loader
       READS_MAX = 3
 
-      # `attributes` are the options for an adopted session. The block generates an id.
+      # `attributes` are the options for an adopted session, and `lock` is a LockPolicy. The block generates an id.
       def initialize(client, request, attributes, lock:, &new_id)
         @client = client
         @settings = client.settings

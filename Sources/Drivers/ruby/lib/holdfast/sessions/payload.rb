@@ -39,6 +39,12 @@ module Holdfast
         nil
       end
 
+      # Whether `mine` and `theirs` have changed one key of `base` in different ways. All three are JSON objects.
+      def self.overwrites?(mine, base, theirs)
+        all = [mine, base, theirs].map { |text| JSON.parse(text) }
+        ((all[0].keys | all[1].keys) - OWN_KEYS).any? { |key| all.map { |data| data[key] }.uniq.size == 3 }
+      end
+
       # Applies the difference between `base` and `mine` to `theirs`, key by key. All four are JSON objects.
       def self.merge(mine, base, theirs)
         mine, base, theirs = [mine, base, theirs].map { |text| JSON.parse(text) }

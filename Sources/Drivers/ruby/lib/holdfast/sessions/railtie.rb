@@ -10,7 +10,8 @@ module Holdfast
     # Gives the gem's errors their HTTP statuses in Rails, and connects it to Devise's models.
     class Railtie < Rails::Railtie
       config.action_dispatch.rescue_responses.merge!(
-        SessionLimitError.name => :conflict, UnavailableError.name => :service_unavailable
+        SessionLimitError.name => :conflict, UnavailableError.name => :service_unavailable,
+        SessionBusyError.name => :service_unavailable
       )
 
       ActiveSupport.on_load(:active_record) { singleton_class.prepend(AccountChanges::Declaration) }

@@ -20,7 +20,7 @@ module Holdfast
       end
 
       # The lock stays with the original.
-      def initialize_copy(_original) = (@lock = nil)
+      def initialize_copy(_original) = (@lock = @forbids_overwrites = nil)
 
       def users = [*user, *@client.settings.users_in(data), *LinkedLogins.ids_in(data, @client.settings).keys]
 
@@ -49,13 +49,20 @@ module Holdfast
 
       # Reads a session, and returns false if its id is unknown. Unless it is usable, the record keeps its fresh id.
       def load(cookie_id, ip:, lock:)
-        @lock = Lock.acquire(@client, cookie_id) if lock
+        @forbids_overwrites = lock.forbids_overwrites?
+        former = nil
+        if lock.locks?
+          @lock = Lock.acquire(@client, cookie_id, lock.wait) { former = @client.get(cookie_id, ip:, notouch: true) }
+        end
         stored = @client.get(cookie_id, ip:, slide: SLIDE_SECONDS)
+        # The request continues with what it read before another one changed the id.
+        @has_former_data = stored == :superseded && former.is_a?(Client::Stored) && !former.id
+        stored = former if @has_former_data
         @state = :superseded if stored == :superseded
         adopt(stored, cookie_id) if stored.is_a?(Client::Stored)
         !stored.nil?
       ensure
-        unlock unless stored?
+        unlock if @has_former_data || !stored?
       end
 
       def create(text, **options)
@@ -65,10 +72,13 @@ module Holdfast
       end
 
       # The version stays, because Holdfast may have merged changes that this request has not seen.
-      def write(text)
-        return @state = :gone unless @client.set(id, text, version: @version, merge: @text, token: @lock&.token)
+      def write(text, ip:)
+        return saved(text, @version) if merge(text, ip)
 
-        saved(text, @version)
+        if @has_former_data
+          @client.settings.log("a request's changes were not stored, because the session's id changed while it waited")
+        end
+        @state = :gone
       end
 
       # Changes the id and the data in one step. The record is gone afterward if the session was revoked.
@@ -83,6 +93,7 @@ module Holdfast
           stored = @client.get(id, ip: options[:ip]) if result == :conflict
           return @state = :gone unless stored.is_a?(Client::Stored) && Payload.parse(stored.data)
 
+          check_overwrite(text, stored)
           version = stored.version
           data = Payload.merge(text, @text, stored.data)
         end
@@ -106,6 +117,39 @@ module Holdfast
       end
 
       private
+
+      # The daemon's merge reports no overwrite, so a change is first compared with the stored data. Returns false if
+      # the session is gone.
+      def merge(text, ip)
+        version = @version
+        data = text
+        HoldfastSession::MERGES_MAX.times do
+          return @client.set(id, data, version:, token: @lock&.token)
+        rescue Error => e
+          raise unless e.code == 'CONFLICT'
+
+          stored = @client.look_up(id, ip:)
+          is_readable = stored.is_a?(Client::Stored) && Payload.parse(stored.data)
+          check_overwrite(text, stored) if is_readable
+          unless is_readable && lacks_lock?
+            return @client.set(id, text, version: @version, merge: @text, token: @lock&.token)
+          end
+
+          version = stored.version
+          data = Payload.merge(text, @text, stored.data)
+        end
+        raise SessionBusyError, 'LOCKBUSY too many requests are writing this session'
+      end
+
+      def lacks_lock? = @forbids_overwrites && !@lock
+
+      def check_overwrite(text, stored)
+        return unless Payload.overwrites?(text, @text, stored.data)
+        raise SessionBusyError, 'LOCKBUSY another request changed the same session key meanwhile' if lacks_lock?
+
+        @client.settings.warn_once('two requests had a conflict over one session key, and the earlier change was ' \
+                                   'overwritten; set the option lock, and lock wherever the session changes')
+      end
 
       def adopt(stored, cookie_id)
         data = Payload.parse(stored.data)

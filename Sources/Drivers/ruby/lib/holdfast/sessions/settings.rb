@@ -35,6 +35,7 @@ module Holdfast
         idle_seconds: [nil, *positive],
         days: [30, *positive],
         lock: [false, *one_of.call('true', 'false')],
+        lock_wait: [nil, 'a number of seconds from 0 to 3600', LockPolicy.method(:wait?)],
         limit: [nil, 'an integer from 1 to 10000', ->(value) { value.is_a?(Integer) && value.between?(1, 10_000) }],
         limit_policy: [:evict, *one_of.call('evict', 'reject')],
         bind: [:off, *one_of.call('off', 'report', 'enforce')],

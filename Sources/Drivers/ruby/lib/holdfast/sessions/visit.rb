@@ -181,6 +181,7 @@ module Holdfast
         try_to_log_out unless @pending_logouts.empty? || @outage
         @loading.synchronize { @is_finished = true }
         @record&.unlock
+        @lock_policy&.warn_if_changed(request_options)
         @linked.discard_unstored
       end
 
@@ -196,6 +197,9 @@ module Holdfast
       def session = @request.get_header('rack.session')
 
       def options = session.options
+
+      # In a sub-request, Rails loads the session before it creates the options.
+      def request_options = @request.get_header('rack.session.options')
 
       def lifetime_option = options[:max_age] ? :max_age : :expire_after
 
@@ -214,8 +218,10 @@ module Holdfast
 
       def read(cookie_id)
         @cookie_id = cookie_id
+        @lock_policy = LockPolicy.new(settings, request_options)
         # A sub-request would wait for the lock of its own outer request.
-        lock = settings.lock? && !@is_finished && CurrentRequest.visits.none? { |visit| visit.locks?(cookie_id) }
+        is_covered = CurrentRequest.visits.any? { |visit| visit.locks?(cookie_id) }
+        lock = @is_finished || is_covered ? @lock_policy.without_lock : @lock_policy
         record = Loader.new(client, @request, attributes, lock:, &@new_id).load(cookie_id)
         record = @nesting.record_to_use(record, cookie_id)
         @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
@@ -347,7 +353,7 @@ module Holdfast
           @record.regenerate(@new_id.call, text || @record.text, ip:, idle: (idle_seconds if new_lifetime?))
         elsif text && text != @record.text
           client.touch(@record.id, ip:, idle: idle_seconds) if new_lifetime?
-          @record.write(text)
+          @record.write(text, ip:)
         end
       end
 
