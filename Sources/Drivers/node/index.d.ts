@@ -50,7 +50,7 @@ export interface Options {
   protocol?: 2 | 3;
   /** Options for `tls.connect`, such as `ca`. */
   tls?: object;
-  /** How long to wait for a reply or a lock. */
+  /** How long to wait for a reply. */
   timeoutSeconds?: number;
   /** One idle timeout for all sessions, instead of each cookie's `maxAge`. */
   idleSeconds?: number;
@@ -58,6 +58,8 @@ export interface Options {
   days?: number;
   /** Makes requests of one session wait for each other. Requires `middleware()`. */
   lock?: boolean;
+  /** How long a request waits for another one's lock. With 0, it fails immediately. The default is the timeout. */
+  lockWaitSeconds?: number;
   /** The maximum number of sessions per user. */
   limit?: number;
   /** Whether a login above the limit revokes the oldest session or fails. */
@@ -130,6 +132,9 @@ export class UnavailableError extends HoldfastError {
   headers: Record<string, string>;
 }
 
+/** Another request held the session's lock for too long, or changed the same key while this one had no lock. */
+export class SessionBusyError extends UnavailableError {}
+
 /** A login was rejected because the user has too many sessions. Express sends status 409. */
 export class SessionLimitError extends HoldfastError {}
 
@@ -152,6 +157,12 @@ export class HoldfastStore extends session.Store {
   middleware(
     options: Omit<Parameters<typeof session>[0] & {}, 'store'>,
   ): (request: any, response: any, next: (error?: unknown) => void) => void;
+
+  /** Returns a middleware for routes that lock their session. Mount it before `middleware()`. */
+  withLock(options?: { waitSeconds?: number }): (request: any, response: any, next: (error?: unknown) => void) => void;
+
+  /** Returns a middleware for routes that neither take the lock nor wait for it. Mount it before `middleware()`. */
+  withoutLock(): (request: any, response: any, next: (error?: unknown) => void) => void;
 
   // Without `done`, these return a promise.
   get(id: string, done?: (error: any, session?: any) => void): any;

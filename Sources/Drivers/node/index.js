@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { HoldfastError, SessionLimitError, UnavailableError } = require('./lib/errors');
+const { HoldfastError, SessionBusyError, SessionLimitError, UnavailableError } = require('./lib/errors');
 
 const HoldfastStore = require('./lib/store')(require('express-session'));
 
-module.exports = { HoldfastError, HoldfastStore, SessionLimitError, UnavailableError };
+module.exports = { HoldfastError, HoldfastStore, SessionBusyError, SessionLimitError, UnavailableError };

@@ -1,2 +1,2 @@
 // SPDX-License-Identifier: Apache-2.0
-export { HoldfastError, HoldfastStore, SessionLimitError, UnavailableError } from './index.js';
+export { HoldfastError, HoldfastStore, SessionBusyError, SessionLimitError, UnavailableError } from './index.js';

@@ -78,6 +78,12 @@ class Channel {
     return subscribe(this.#settings, this, receive);
   }
 
+  /** Returns a channel with a connection of its own, unless the store uses the app's client or `memory://`. */
+  dedicated() {
+    if (!(this.#transport instanceof Connection)) return undefined;
+    return Object.assign(new Channel(this.#settings, this.#timeoutMilliseconds), { labels: this.labels });
+  }
+
   /** @param {string} message */
   log(message) { this.#settings.logger.error(`holdfast-sessions: ${message}`); }
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { setTimeout: sleep } = require('node:timers/promises');
 const { parseObject } = require('./data');
 const { HoldfastError, hasCode, ignoreUnstorable, ignoring, isUnknownOption } = require('./errors');
 
@@ -21,11 +20,6 @@ const SESSION_FIELDS = [
 const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
 const USER_BYTES_MAX = 256;
 const SUPERSEDED_MILLISECONDS = 10_000;
-const LOCK_TTL_MILLISECONDS = 30_000;
-const LOCK_RENEWAL_MILLISECONDS = 5000;
-// Bounds the lock of a request that hangs.
-const LOCK_RENEWALS_MAX = 3_600_000 / LOCK_RENEWAL_MILLISECONDS;
-const LOCK_POLL_MILLISECONDS_MAX = 100;
 
 /**
  * Names a reply's fields. RESP2 sends a list of values. A RESP3 map arrives as an object, a Map or a flat list of
@@ -199,44 +193,13 @@ class Client {
   }
 
   /**
-   * Polls for the lock, because WAIT would block every request that shares the connection.
-   * @param {string} id
-   * @returns {Promise<string | undefined>} The token, or undefined if the id has no session.
+   * Returns the token, or undefined if the id has no session.
+   * @type {(id: string, options: Options, channel?: import('./channel').Channel) => Promise<string | undefined>}
    */
-  async lock(id) {
-    const deadline = Date.now() + this.channel.timeoutMilliseconds;
-    for (let pause = 4; ; pause = Math.min(2 * pause, LOCK_POLL_MILLISECONDS_MAX)) {
-      try {
-        const reply = await this.channel.send(['SESSION.LOCK', id, 'TTL', LOCK_TTL_MILLISECONDS]);
-        return fields(reply, ['token', 'fencing']).token;
-      } catch (error) {
-        if (!hasCode(error, 'LOCKBUSY', 'NOMASTER') || Date.now() >= deadline) return ignoring('NOSESSION')(error);
-      }
-      await sleep(pause * (0.5 + Math.random() / 2));
-    }
+  async lock(id, options, channel = this.channel) {
+    const reply = await channel.send(['SESSION.LOCK', id, ...words(options)]).catch(ignoring('NOSESSION'));
+    return reply && fields(reply, ['token', 'fencing']).token;
   }
-
-  /**
-   * Renews a lock until the returned function is called, for at most an hour. A failed renewal is logged, and the next
-   * one follows in time.
-   * @param {{ id: string, token: string }} lock Its id changes with the session's.
-   */
-  keepLocked(lock) {
-    let renewals = 0;
-    const renew = () => {
-      renewals += 1;
-      if (renewals >= LOCK_RENEWALS_MAX) clearInterval(timer);
-      return this.channel.send(['SESSION.EXTEND', lock.id, lock.token, LOCK_TTL_MILLISECONDS]).catch(() => {});
-    };
-    const timer = /** @type {any} */ (setInterval(renew, LOCK_RENEWAL_MILLISECONDS)).unref();
-    return () => clearInterval(timer);
-  }
-
-  /**
-   * Never fails: the channel logs the error, and the lock expires by its TTL.
-   * @type {(id: string, token: string) => Promise<void>}
-   */
-  async unlock(id, token) { await this.channel.send(['SESSION.UNLOCK', id, token]).catch(() => {}); }
 }
 
 module.exports = { Client };

@@ -32,6 +32,16 @@ function merge(mine, base, theirs) {
 }
 
 /**
+ * Whether `mine` and `theirs` have changed one of the app's keys in different ways. All three are JSON objects.
+ * @type {(mine: string, base: string, theirs: string) => boolean}
+ */
+function overwrites(mine, base, theirs) {
+  const all = [mine, base, theirs].map((text) => new Map(Object.entries(JSON.parse(text))));
+  return [...all[0].keys(), ...all[1].keys()]
+    .some((key) => key !== 'cookie' && new Set(all.map((each) => JSON.stringify(each.get(key)))).size === 3);
+}
+
+/**
  * The keys that hold the app's data. Passport leaves an empty object behind after a logout.
  * @param {Data} session
  */
@@ -95,4 +105,6 @@ function serialize(session, storedCookie) {
   return JSON.stringify({ ...session, cookie: isSame ? storedCookie : cookie });
 }
 
-module.exports = { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize };
+module.exports = {
+  cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, overwrites, parseObject, serialize,
+};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 
-const OUTAGE_CODES = new Set(['NOMASTER', 'OVERLOADED', 'UNCERTAIN', 'UNREPLICATED', 'LOCKBUSY']);
+const OUTAGE_CODES = new Set(['NOMASTER', 'OVERLOADED', 'UNCERTAIN', 'UNREPLICATED']);
 
 /** The message starts with the error code. Express reads `status` and `headers`. */
 class HoldfastError extends Error {
@@ -19,6 +19,8 @@ class UnavailableError extends HoldfastError {
   status = 503;
   headers = { 'Retry-After': '2' };
 }
+
+class SessionBusyError extends UnavailableError {}
 
 class SessionLimitError extends HoldfastError {
   status = 409;
@@ -38,6 +40,7 @@ function errorFor(reply, isNamespaced = false) {
   const [code] = reply.split(' ', 1);
   if (code === 'NOAUTH') return new HoldfastError('NOAUTH Holdfast requires a password; set the password option');
   if (code === 'SESSIONLIMIT') return new SessionLimitError(reply);
+  if (code === 'LOCKBUSY') return new SessionBusyError(reply);
   return OUTAGE_CODES.has(code) ? new UnavailableError(reply) : new HoldfastError(reply);
 }
 
@@ -80,5 +83,6 @@ function ignoring(...codes) {
 }
 
 module.exports = {
-  HoldfastError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoreUnstorable, ignoring, isUnknownOption,
+  HoldfastError, SessionBusyError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoreUnstorable, ignoring,
+  isUnknownOption,
 };

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const crypto = require('node:crypto');
-const { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject } = require('./data');
-const { HoldfastError, hasCode, ignoring } = require('./errors');
+const { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, overwrites, parseObject } = require('./data');
+const { HoldfastError, SessionBusyError, hasCode, ignoring } = require('./errors');
 const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
 const { userIn } = require('./users');
+const { warnOnce } = require('./warnings');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('./visit').Visit} Visit */
 /** @typedef {import('./client').Options} Options */
+/** @typedef {import('./client').Stored} Stored */
 
 const DEFAULT_IDLE_SECONDS = 7200;
 const SLIDE_SECONDS = 60;
@@ -43,9 +45,13 @@ class Lifecycle {
 
   /**
    * `open` belongs to an unfinished request. Passport has reported its login as saved, so the result includes it.
-   * @type {(id: string, visit?: Visit, how?: { skipsBinding?: boolean, open?: Snapshot }) => Promise<Data | undefined>}
+   * `former` is what the request read before it waited for the lock.
+   * @param {string} id
+   * @param {Visit} [visit]
+   * @param {{ skipsBinding?: boolean, open?: Snapshot, former?: Stored | import('./client').Miss }} [how]
+   * @returns {Promise<Data | undefined>}
    */
-  async load(id, visit, { skipsBinding = false, open } = {}) {
+  async load(id, visit, { skipsBinding = false, open, former } = {}) {
     // This is a lookup, or a request through plain session(). In that case, a save follows.
     const isLookup = !visit?.request.headers;
     const options = { ip: visit?.ip, ...(isLookup ? { notouch: true } : { slide: SLIDE_SECONDS }) };
@@ -53,6 +59,8 @@ class Lifecycle {
     let stored = await read();
     if (!stored && await this.#migration.adopt(id, (data) => this.#attributes(data, visit))) stored = await read();
     const snapshot = new Snapshot(id);
+    snapshot.hasFormerData = stored === 'superseded' && typeof former === 'object' && !former.isReplaced;
+    if (snapshot.hasFormerData) stored = former;
     if (stored === 'superseded' || (stored === 'outdated' && visit?.snapshot)) {
       const empty = { cookie: { expires: null, originalMaxAge: null } };
       Object.assign(snapshot.attach(empty), { isGone: true, wasSuperseded: true });
@@ -257,11 +265,47 @@ class Lifecycle {
       if (needsTouch) await this.#client.touch(id, { ip: visit?.ip }).catch(() => {});
       return;
     }
-    snapshot.isGone = !await this.#client.set(id, text, { version, merge: snapshot.text, token: visit?.lock?.token });
+    snapshot.isGone = !await this.#merge(snapshot, text);
+    if (snapshot.isGone && snapshot.hasFormerData) {
+      this.#client.channel.log("a request's changes were not stored, because the session's id changed while it waited");
+    }
     if (snapshot.isGone) return;
     if (cookieAge(session.cookie) !== age) await this.#client.touch(id, { ip: visit?.ip, idle: this.#idle(session) });
     // The version stays, because Holdfast may have merged changes that this request has not seen.
     this.#saved(snapshot, text, version);
+  }
+
+  /**
+   * The daemon's merge reports no overwrite, so a change is first compared with the stored data. Returns false if the
+   * session is gone.
+   * @type {(snapshot: Snapshot, text: string) => Promise<boolean>}
+   */
+  async #merge(snapshot, text) {
+    const { id, visit } = snapshot;
+    const token = visit?.lock?.token;
+    let [data, version] = [text, snapshot.version];
+    for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
+      const isWritten = await this.#client.set(id, data, { version, token }).catch(ignoring('CONFLICT'));
+      if (isWritten !== undefined) return isWritten;
+      const stored = await this.#client.lookUp(id, {}, visit?.ip);
+      const isReadable = typeof stored === 'object' && parseObject(stored.data);
+      if (isReadable) this.#checkOverwrite(visit, text, snapshot.text, stored.data);
+      if (!isReadable || token || !visit?.expectsLock) {
+        return this.#client.set(id, text, { version: snapshot.version, merge: snapshot.text, token });
+      }
+      [data, version] = [merge(text, snapshot.text, stored.data), stored.version];
+    }
+    throw new SessionBusyError('LOCKBUSY too many requests are writing this session');
+  }
+
+  /** @type {(visit: Visit | undefined, mine: string, base: string, theirs: string) => void} */
+  #checkOverwrite(visit, mine, base, theirs) {
+    if (!overwrites(mine, base, theirs)) return;
+    if (visit?.expectsLock && !visit.lock) {
+      throw new SessionBusyError('LOCKBUSY another request changed the same session key while this one had no lock');
+    }
+    warnOnce(this.#settings.logger, 'two requests had a conflict over one session key, and the earlier change was '
+      + 'overwritten; set the option lock, and lock in every route that changes the session');
   }
 
   /**
@@ -295,6 +339,7 @@ class Lifecycle {
       const stored = await this.#client.get(source.id, { ip: visit?.ip });
       if (typeof stored !== 'object' || !parseObject(stored.data)) return false;
       ({ version } = stored);
+      if (keepsData) this.#checkOverwrite(visit, mine, source.text, stored.data);
       if (keepsData) data = merge(mine, source.text, stored.data);
     }
     throw new HoldfastError('CONFLICT too many requests are writing this session');

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const { dataKeys } = require('./data');
+const { Locks } = require('./locks');
 const { holdOutput } = require('./output');
 const { Snapshot } = require('./snapshot');
 
@@ -10,6 +11,7 @@ const { Snapshot } = require('./snapshot');
 class Requests {
   #client;
   #lifecycle;
+  #locks;
   #settings;
   /** @type {Map<string, Visit>} Open requests by the id that `regenerate()` gave them, which may not be stored yet. */
   regenerated = new Map();
@@ -22,23 +24,33 @@ class Requests {
   constructor(client, lifecycle, settings) {
     this.#client = client;
     this.#lifecycle = lifecycle;
+    this.#locks = new Locks(client);
     this.#settings = settings;
   }
 
   /** @type {(id: string, visit?: Visit, retries?: boolean) => Promise<import('./data').Data | undefined>} */
   async load(id, visit, retries = true) {
-    if (!visit || !this.#settings.lock || visit.isWatched || visit.isSocket) return this.#reload(id, visit);
-    const token = await this.#client.lock(id);
+    if (!visit || visit.isWatched || visit.isSocket) return this.#reload(id, visit);
+    const { locks = this.#settings.lock, waitSeconds = this.#settings.lockWaitSeconds } = visit.lockPolicy ?? {};
+    visit.expectsLock = Boolean(locks || this.#settings.lock);
+    if (!locks) return this.#reload(id, visit);
+    let former;
+    const token = await this.#locks.acquire(id, waitSeconds, async () => {
+      former = await this.#client.get(id, { ip: visit.ip, notouch: true });
+    });
     visit.lock = token ? { id, token } : undefined;
-    visit.stopRenewal = visit.lock && this.#client.keepLocked(visit.lock);
+    visit.stopRenewal = visit.lock && this.#locks.keep(visit.lock);
     let session;
     try {
-      session = await this.#lifecycle.load(id, visit);
+      session = await this.#lifecycle.load(id, visit, { former });
+      const snapshot = session && Snapshot.of(session, id);
+      if (snapshot?.hasFormerData) await this.unlock(visit);
       // A session that was adopted just now had no lock to take.
-      const needsLock = session && !token && retries && Snapshot.of(session, id).isStored;
+      const needsLock = !token && retries && snapshot?.isStored && !snapshot.hasFormerData;
       return needsLock ? await this.load(id, visit, false) : session;
     } finally {
-      if (!session || visit.isClosed) await this.unlock(visit);
+      if (!session) await this.unlock(visit);
+      else if (visit.isClosed) await this.close(visit);
     }
   }
 
@@ -62,7 +74,17 @@ class Requests {
     const { lock } = visit;
     visit.stopRenewal?.();
     visit.lock = undefined;
-    if (lock) await this.#client.unlock(lock.id, lock.token);
+    if (lock) await this.#locks.release(lock.id, lock.token);
+  }
+
+  /**
+   * A handler continues after its browser has left, and releases the lock when it responds. Because some never respond
+   * then, the renewals end.
+   * @param {Visit} visit
+   */
+  async close(visit) {
+    if (visit.response.writableEnded) await this.unlock(visit);
+    else visit.stopRenewal?.();
   }
 
   /** @type {(id: string, visit: Visit) => void} */

@@ -17,6 +17,9 @@ const ofType = (type) => [`of type ${type}`, (value) => typeof value === type];
 /** @type {Rule} */
 const positive = ['a positive number', (value) => Number(value) > 0 && Number.isFinite(Number(value))];
 
+/** @param {unknown} value */
+const isWait = (value) => typeof value === 'number' && value >= 0 && value <= 3600;
+
 /**
  * A later date would keep the fallback in use after the daemon has forgotten the first logouts.
  * @param {any} value
@@ -41,6 +44,7 @@ const RULES = {
   idleSeconds: positive,
   days: positive,
   lock: ofType('boolean'),
+  lockWaitSeconds: ['a number from 0 to 3600', isWait],
   limit: ['an integer from 1 to 10000', (value) => Number.isInteger(value) && value >= 1 && value <= 10_000],
   limitPolicy: oneOf('evict', 'reject'),
   bind: oneOf('off', 'report', 'enforce'),
@@ -111,4 +115,4 @@ function parseAddress(text) {
 
 /** @typedef {ReturnType<typeof settingsFrom>} Settings */
 
-module.exports = { parseAddress, settingsFrom };
+module.exports = { isWait, parseAddress, settingsFrom };

@@ -30,6 +30,8 @@ class Snapshot {
   isGone = false;
   /** The id was already superseded at the request's first read, so `regenerate()` may start an anonymous session. */
   wasSuperseded = false;
+  /** The data is from before the wait for the lock, during which another request changed the id. */
+  hasFormerData = false;
   /** The request has moved on to another session object, or has given up saving this one. */
   isRetired = false;
   /** Passport called `regenerate()` for a login. */

@@ -8,7 +8,7 @@ const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
 const { appLabels } = require('./namespace');
 const { Requests } = require('./requests');
-const { settingsFrom } = require('./settings');
+const { isWait, settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
 const { idOf, userID, userIn, userName } = require('./users');
 const { Visit } = require('./visit');
@@ -23,6 +23,19 @@ const { Watches } = require('./watches');
 /** @param {string} method */
 const refuseListing = (method) => Promise.reject(new HoldfastError(
   `ERR store.${method}() is not supported, because Holdfast never lists session ids; call store.devices()`));
+
+/**
+ * Returns a middleware that sets a route's lock policy.
+ * @param {Visit['lockPolicy']} policy
+ * @returns {(request: any, response: unknown, next: (error?: Error) => void) => void}
+ */
+const choosing = (policy) => (request, _, next) => {
+  if (request.session) {
+    return next(new TypeError('holdfast-sessions: mount withLock() and withoutLock() before store.middleware()'));
+  }
+  Visit.of(request).lockPolicy = policy;
+  return next();
+};
 
 /**
  * Returns the store class for a copy of express-session. index.d.ts documents the public methods.
@@ -88,7 +101,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
       visit.response = hasResponse ? response : undefined;
       visit.response?.once('close', () => {
         visit.isClosed = true;
-        this.#requests.unlock(visit);
+        this.#requests.close(visit);
       });
       return this.#asReader(visit, () => middleware(request, response, (/** @type {any} */ error) => {
         const retryAfter = error?.status === 503 && error.headers?.['Retry-After'];
@@ -97,6 +110,16 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
       }));
     };
   }
+
+  /** @param {{ waitSeconds?: number }} [options] */
+  withLock({ waitSeconds } = {}) {
+    if (waitSeconds !== undefined && !isWait(waitSeconds)) {
+      throw new TypeError('holdfast-sessions: the option waitSeconds must be a number from 0 to 3600');
+    }
+    return choosing({ locks: true, waitSeconds });
+  }
+
+  withoutLock() { return choosing({ locks: false }); }
 
   // The interface that express-session calls.
 
@@ -373,7 +396,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   #adopt(request, snapshot) {
     const visit = Visit.of(request);
     const { session } = request;
-    if (request.res && !visit.options && (this.#settings.lock || this.#settings.bind !== 'off')) {
+    if (request.res && !visit.options && (this.#settings.lock || visit.lockPolicy || this.#settings.bind !== 'off')) {
       throw new TypeError('holdfast-sessions: the options lock and bind require store.middleware(), not session()');
     }
     // A request that reloads its session may have seen the data before.

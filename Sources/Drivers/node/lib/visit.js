@@ -24,6 +24,10 @@ class Visit {
   lock;
   /** @type {(() => void) | undefined} */
   stopRenewal;
+  /** @type {{ locks: boolean, waitSeconds?: number } | undefined} The route's own choice. */
+  lockPolicy;
+  /** The request should hold the lock, so without it, a save must not overwrite another change. */
+  expectsLock = false;
   /** @type {any} The Express app whose `trust proxy` setting applies if Express does not handle the request. */
   app;
   /** The request belongs to a WebSocket or to Socket.IO, so its response does not mark the end of its work. */
