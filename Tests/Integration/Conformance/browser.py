@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """An HTTP client with a cookie jar, which speaks the conformance apps' protocol."""
+import contextlib
 import email.utils
 import http.client
 import json
@@ -44,27 +45,31 @@ def parse_cookie(header):
 class Browser:
     """Keeps cookies until the server deletes them, so that only the server decides when a session expires."""
 
-    def __init__(self, app, cookies=(), address="127.0.0.1", agent="conformance"):
-        self.app, self.cookies, self.address, self.agent = app, dict(cookies), address, agent
+    def __init__(self, app, cookies=(), address="127.0.0.1", agent="conformance", route="/do"):
+        self.app, self.cookies, self.address, self.agent, self.route = app, dict(cookies), address, agent, route
 
-    def copy(self, app=None, address=None):
+    def copy(self, app=None, address=None, route=None):
         """Another client with the same cookies, such as a thief or a request that is already in flight."""
-        return Browser(app or self.app, self.cookies, address or self.address, self.agent)
+        return Browser(app or self.app, self.cookies, address or self.address, self.agent, route or self.route)
 
-    def request(self, *steps, timeout=TIMEOUT_SECONDS):
+    def send(self, *steps, timeout=TIMEOUT_SECONDS):
+        """Returns the open connection, without reading the response."""
         headers = {"User-Agent": self.agent}
         if self.cookies:
             headers["Cookie"] = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
         connection = http.client.HTTPConnection("127.0.0.1", self.app.port, timeout, (self.address, 0))
+        connection.request("GET", f"{self.route}?steps={urllib.parse.quote(json.dumps(steps), safe='')}",
+                           headers=headers)
+        return connection
+
+    def request(self, *steps, timeout=TIMEOUT_SECONDS):
         try:
-            connection.request("GET", "/do?steps=" + urllib.parse.quote(json.dumps(steps), safe=""), headers=headers)
-            reply = connection.getresponse()
-            cookies = dict(map(parse_cookie, reply.headers.get_all("Set-Cookie", [])))
-            response = Response(reply.status, reply.headers, reply.read(), cookies)
+            with contextlib.closing(self.send(*steps, timeout=timeout)) as connection:
+                reply = connection.getresponse()
+                cookies = dict(map(parse_cookie, reply.headers.get_all("Set-Cookie", [])))
+                response = Response(reply.status, reply.headers, reply.read(), cookies)
         except (OSError, http.client.HTTPException) as error:
             raise Failure(f"no response to {steps}: {error!r}") from error
-        finally:
-            connection.close()
         self.cookies = {name: value for name, value in {**self.cookies, **cookies}.items() if value is not None}
         return response
 

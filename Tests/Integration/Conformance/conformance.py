@@ -22,7 +22,7 @@ from registry import SCENARIOS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PACKAGE_TESTS = "package tests"
-for subject in ("lifecycle", "concurrency", "features", "connections", "namespaces"):
+for subject in ("lifecycle", "concurrency", "features", "connections", "namespaces", "locks"):
     importlib.import_module(f"scenarios_{subject}")
 
 
@@ -107,6 +107,7 @@ def main():
     parser.add_argument("frameworks", nargs="*", metavar="FRAMEWORK", help=", ".join(names))
     parser.add_argument("--scenario", default="", metavar="TEXT", help="run the scenarios whose name contains TEXT")
     parser.add_argument("--tries", type=int, default=5, help="attempts in the race between rotation and logout")
+    parser.add_argument("--additions", type=int, default=10, help="parallel additions to a cart during the failover")
     parser.add_argument("--directory", help="install the apps here and keep them")
     parser.add_argument("--cluster", action="store_true",
                         help="run against a three-shard Redis Cluster, and add a resharding to the failover scenario")
@@ -129,7 +130,7 @@ def main():
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(lambda framework: run_scenarios(lab, framework, options, results), frameworks))
     if frameworks and options.scenario in failover.NAME:
-        for name, failure in failover.run(lab, frameworks).items():
+        for name, failure in failover.run(lab, frameworks, options.additions).items():
             results.record(failover.NAME, name, failure)
     if not results.rows:
         return 77

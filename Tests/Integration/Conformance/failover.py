@@ -1,35 +1,58 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Kills the master and restarts the daemon while one logged-in user of every app keeps writing.
+"""Kills the master and restarts the daemon while logged-in users of every app keep writing.
 
 On a cluster, it also migrates slots before and after the crash.
 """
 import contextlib
 import functools
+import itertools
+import os
 import threading
 
 from browser import Failure, expect
-from lab import Site, generated, topology
+from lab import Site, concurrently, generated, start_daemon, topology
 
 NAME = "a killed master and a daemon restart cost nothing"
 
 
 class Visitor(threading.Thread):
-    def __init__(self, site):
+    def __init__(self, site, app):
         super().__init__(daemon=True)
         self.user = site.new_user()
-        self.browser = site.logged_in(self.user)
+        self.browser = site.logged_in(self.user, app)
         self.written, self.failure, self.stopping = 0, None, threading.Event()
 
     def run(self):
         try:
             # The pause leaves the sentinels enough CPU time.
-            while not self.stopping.wait(0.2):
+            while not self.stopping.wait(0.4):
                 results = self.browser.do(["user"], ["get", "count"], ["set", "count", str(self.written + 1)],
                                           timeout=60)
                 expect(results[:2], [self.user, str(self.written) if self.written else None], "the user and the count")
                 self.written += 1
         except Failure as failure:
             self.failure = f"{failure}\n{self.browser.app.log()[-2000:]}"
+
+
+class Shopper(Visitor):
+    """Adds to one cart in parallel requests, on two hosts."""
+
+    def __init__(self, site, apps, additions):
+        super().__init__(site, apps[0])
+        self.additions = additions
+        self.tabs = [self.browser.copy(apps[number % 2], route="/patient")
+                     for number in range(max(2, min(10, additions // 10)))]
+
+    def run(self):
+        numbers = itertools.count()
+        try:
+            while not self.stopping.wait(0.5) or self.written * len(self.tabs) < self.additions:
+                concurrently(*(functools.partial(tab.do, ["append", "cart", f"{next(numbers)} "], timeout=60)
+                               for tab in self.tabs))
+                self.written += 1
+            expect(sorted(map(int, self.browser.get("cart").split())), list(range(next(numbers))), "the cart")
+        except Failure as failure:
+            self.failure = f"{str(failure)[:2000]}\n{self.browser.app.log()[-2000:]}"
 
 
 def wait_for_progress(visitors):
@@ -47,7 +70,7 @@ def faults(deployment, progress):
             deployment.reshard, progress]
 
 
-def run(lab, frameworks):
+def run(lab, frameworks, additions):
     """Returns each framework's failure, or None."""
     deployment = generated.deployment(lab.is_cluster)
     deployment.keeps_connections = False
@@ -55,10 +78,14 @@ def run(lab, frameworks):
         stack.callback(deployment.stop)
         sites = [stack.enter_context(Site(lab, framework, deployment.socket, 0)) for framework in frameworks]
         # Starting the apps takes all the CPU time, so the sentinels come afterward.
-        for site in sites:
-            site.app()
+        sockets = deployment.socket, os.path.join(deployment.folder, "second.sock")
+        apps = [[site.app(), *(site.app(url=path, lock=1, lock_wait=0) for path in sockets)] for site in sites]
         deployment.start()
-        visitors = [Visitor(site) for site in sites]
+        start_daemon(deployment, "second", deployment.backend_options())
+        # A failover must only pause a request, even if it may not wait for a lock.
+        groups = [[Visitor(site, default), Visitor(site, locking[0]), Shopper(site, locking, additions)]
+                  for site, (default, *locking) in zip(sites, apps, strict=True)]
+        visitors = list(itertools.chain(*groups))
         for visitor in visitors:
             visitor.start()
         progress = functools.partial(wait_for_progress, visitors)
@@ -68,4 +95,5 @@ def run(lab, frameworks):
             visitor.stopping.set()
         for visitor in visitors:
             visitor.join()
-    return {framework.name: visitor.failure for framework, visitor in zip(frameworks, visitors, strict=True)}
+    return {framework.name: next((visitor.failure for visitor in group if visitor.failure), None)
+            for framework, group in zip(frameworks, groups, strict=True)}

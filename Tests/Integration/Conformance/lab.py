@@ -17,6 +17,16 @@ from browser import Browser, Failure
 from relay import Relay
 
 
+def start_daemon(processes, name, backend, *settings):
+    """Returns the path of its socket."""
+    path = os.path.join(processes.folder, f"{name}.sock")
+    options = [word for setting in settings for word in ("--set", setting)]
+    processes.run(name, topology.holdfastd_program(), ["holdfastd", "--listen", path, *backend, *options],
+                  env={name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")})
+    topology.wait_until(f"the socket of {name}", lambda: os.path.exists(path))
+    return path
+
+
 class Lab:
     """A generated deployment with a daemon, a second daemon whose Redis is down, and a relay that never replies."""
 
@@ -33,24 +43,16 @@ class Lab:
         # The frameworks' previous stores select databases other than 0, which a cluster does not have.
         settings = ["cluster.databases=fold"] if is_cluster else []
         self.tcp_port = self.processes.free_port()
-        self.socket = self._daemon("daemon", self.processes.backend_options(), f"tcp.address=127.0.0.1:{self.tcp_port}",
+        self.socket = start_daemon(self.processes, "daemon", self.processes.backend_options(),
+                                   f"tcp.address=127.0.0.1:{self.tcp_port}",
                                    f"tcp.passwordFile={self.path('password')}", *settings)
         topology.wait_until("the daemon", lambda: topology.ask(self.socket, "SET", "ready", 1, "EX", 60))
         unreachable = ["--cluster" if is_cluster else "--redis", f"127.0.0.1:{self.processes.free_port()}"]
-        self.masterless = self._daemon("masterless", unreachable, "failover.waitMilliseconds=0")
+        self.masterless = start_daemon(self.processes, "masterless", unreachable, "failover.waitMilliseconds=0")
         self.silent = Relay(self.path("silent.sock"), self.socket, answers=False)
 
     def path(self, name):
         return os.path.join(self.folder, name)
-
-    def _daemon(self, name, backend, *settings):
-        path = self.path(f"{name}.sock")
-        options = [word for setting in settings for word in ("--set", setting)]
-        self.processes.run(name, topology.holdfastd_program(),
-                           ["holdfastd", "--listen", path, *backend, *options],
-                           env={name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")})
-        topology.wait_until(f"the socket of {name}", lambda: os.path.exists(path))
-        return path
 
     def ask(self, *command):
         with topology.resp.Connection(self.socket, timeout=20.0) as connection:
@@ -131,6 +133,10 @@ class Site:
         if is_new:
             app.wait_until_ready()
         return app
+
+    def kill(self, app):
+        app.stop()
+        self.apps = {key: each for key, each in self.apps.items() if each is not app}
 
     @staticmethod
     def new_user():

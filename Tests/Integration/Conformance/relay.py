@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A Unix socket in front of the daemon that records a driver's commands and can simulate an unresponsive daemon."""
 import contextlib
+import re
 import socket
 import threading
 
@@ -9,6 +10,7 @@ class Relay:
     def __init__(self, path, target, answers=True):
         self.path, self.target, self.answers = path, target, answers
         self.commands = []
+        self.token = None  # Of the last lock that was granted.
         self.selectors = set()  # Of all SESSION commands so far. None stands for a command without SESSION.IN.
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind(path)
@@ -50,8 +52,9 @@ class Relay:
             with contextlib.suppress(OSError):
                 server.shutdown(socket.SHUT_RDWR)
 
-    @staticmethod
-    def _replies(server, client):
+    def _replies(self, server, client):
         with contextlib.suppress(OSError):
             while data := server.recv(65536):
+                if token := re.search(rb"[0-9a-f]{32}:\d+", data):
+                    self.token = token[0]
                 client.sendall(data)

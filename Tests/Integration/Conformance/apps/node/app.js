@@ -21,6 +21,7 @@ const store = new HoldfastStore({
   protocol: number(env.APP_PROTOCOL),
   timeoutSeconds: number(env.APP_TIMEOUT),
   lock: env.APP_LOCK === '1',
+  lockWaitSeconds: number(env.APP_LOCK_WAIT),
   limit: number(env.APP_LIMIT),
   limitPolicy: env.APP_LIMIT_POLICY,
   bind: env.APP_BIND,
@@ -35,6 +36,7 @@ async function gate(name) {
 
 const actions = {
   set: (request, key, value) => { request.session[key] = value; },
+  append: (request, key, text) => { request.session[key] = (request.session[key] ?? '') + text; },
   delete: (request, key) => { delete request.session[key]; },
   login: (request, user) => promisify(request.login).call(request, user, { keepSessionInfo: true }),
   logout: (request) => promisify(request.logout).call(request),
@@ -79,11 +81,13 @@ passport.deserializeUser((user, done) => done(null, user));
 
 const app = express();
 app.get('/ready', (_, response) => response.end());
+app.use('/unlocked', store.withoutLock());
+app.use('/patient', store.withLock({ waitSeconds: 20 }));
 app.use(env.APP_LEGACY === '1'
   ? session({ ...cookieOptions, resave: false, saveUninitialized: false, store: legacyStore(env.APP_URL) })
   : store.middleware(cookieOptions));
 app.use(passport.session());
-app.get('/do', (request, response, next) => {
+app.get(['/do', '/unlocked', '/patient'], (request, response, next) => {
   run(request).then((results) => response.end(JSON.stringify(results)), next);
 });
 app.listen(env.APP_PORT, '127.0.0.1');

@@ -18,6 +18,7 @@ function holdfastSettings(): array
     foreach ([...$names, 'namespace', 'namespace_since'] as $name) {
         $settings[$name] = getenv('APP_' . strtoupper($name)) ?: null;
     }
+    $settings['lock_wait'] = is_numeric($wait = getenv('APP_LOCK_WAIT')) ? $wait : null;
     // The server's workers share no memory.
     if ($settings['url'] === 'memory://') {
         $settings['url'] = 'file://' . getenv('APP_GATES') . '/sessions';
@@ -53,6 +54,7 @@ function runSteps(string $json, array $actions, ?Sessions $sessions): Closure
 {
     $actions += [
         'render' => $actions['get'],
+        'append' => fn (string $key, string $text) => $actions['set']($key, $actions['get']($key) . $text),
         'expire' => fn (int $seconds) => $sessions->expireAfter($seconds),
         'devices' => fn () => $sessions->devices(),
         'revoke' => fn (string $handle) => $sessions->revoke($handle),

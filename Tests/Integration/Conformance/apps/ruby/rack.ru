@@ -5,7 +5,7 @@ require 'holdfast/sessions'
 require_relative 'steps'
 
 map('/ready') { run ->(_) { [200, {}, []] } }
-map '/do' do
+map '/' do
   if ENV.key?('APP_LEGACY')
     require 'redis-rack'
     use Rack::Session::Redis, redis_server: Steps.legacy_server, expire_after: 7200
@@ -14,7 +14,9 @@ map '/do' do
   end
   use Warden::Manager
   run(lambda do |env|
-    [200, {}, Steps.new(Rack::Request.new(env)).run]
+    request = Rack::Request.new(env)
+    request.session_options.update(Steps::ROUTES.fetch(request.path))
+    [200, {}, Steps.new(request).run]
   rescue Holdfast::Sessions::SessionLimitError
     [409, {}, []]
   end)

@@ -24,7 +24,7 @@ class ConformanceApp < Rails::Application
   end
   routes.append do
     get '/ready', to: ->(_) { [200, {}, []] }
-    get '/do', to: 'steps#index'
+    Steps::ROUTES.each_key { |path| get path, to: 'steps#index' }
   end
 end
 
@@ -46,6 +46,8 @@ ConformanceApp.initialize!
 
 # Runs the steps.
 class StepsController < ActionController::Base
+  prepend_before_action { Steps::ROUTES.fetch(request.path).each { |key, value| request.session_options[key] = value } }
+
   def index
     body = RailsSteps.new(request).run
     # Without this header, Rack::ETag would buffer a streamed body.

@@ -6,12 +6,14 @@ require 'warden'
 
 # The conformance protocol's steps, with Rack's session and Warden. The Rails app overrides what Rails does differently.
 class Steps
+  ROUTES = { '/do' => {}, '/unlocked' => { lock: false }, '/patient' => { lock_wait: 20 } }.freeze
+
   def self.store_options
     { url: ENV.fetch('APP_URL'), password: ENV.fetch('APP_PASSWORD', nil), protocol: ENV['APP_PROTOCOL']&.to_i,
       timeout: ENV['APP_TIMEOUT']&.to_f, idle_seconds: ENV['APP_IDLE']&.to_i, lock: ENV.key?('APP_LOCK'),
       limit: ENV['APP_LIMIT']&.to_i, limit_policy: ENV.fetch('APP_LIMIT_POLICY', nil), bind: ENV.fetch('APP_BIND', nil),
       session_namespace: ENV.fetch('APP_NAMESPACE', nil), namespace_since: ENV.fetch('APP_NAMESPACE_SINCE', nil),
-      migrate: ENV.key?('APP_MIGRATE') && { namespace: 'sess', database: 2 } }
+      lock_wait: ENV['APP_LOCK_WAIT']&.to_f, migrate: ENV.key?('APP_MIGRATE') && { namespace: 'sess', database: 2 } }
   end
 
   def self.legacy_server = { path: ENV.fetch('APP_URL'), db: 2, namespace: 'sess' }
@@ -56,6 +58,7 @@ class Steps
   def act(name, argument, value)
     case name
     when 'set' then session[argument] = value
+    when 'append' then session[argument] = "#{session[argument]}#{value}"
     when 'delete' then session.delete(argument)
     when 'login' then warden.set_user(argument)
     when 'logout' then logout

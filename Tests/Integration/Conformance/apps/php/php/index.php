@@ -17,7 +17,12 @@ if (getenv('APP_LEGACY')) {
     ini_set('session.save_handler', 'redis');
     session_start(['save_path' => 'unix://' . getenv('APP_URL') . '?database=2']);
 } else {
-    $sessions = PhpSessions::start(holdfastSettings() + ['migrate_database' => 2]);
+    [$own, $options] = match (strtok($_SERVER['REQUEST_URI'], '?')) {
+        '/unlocked' => [['lock' => false], ['read_and_close' => true]],
+        '/patient' => [['lock_wait' => 20], []],
+        default => [[], []],
+    };
+    $sessions = PhpSessions::start($own + holdfastSettings() + ['migrate_database' => 2], $options);
 }
 
 try {

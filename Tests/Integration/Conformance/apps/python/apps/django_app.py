@@ -47,6 +47,7 @@ def do(request):
     }
     actions = {
         "set": session.__setitem__,
+        "append": lambda key, text: session.update({key: session.get(key, "") + text}),
         "delete": lambda key: session.pop(key, None),
         "login": lambda name: auth.login(request, user_model(pk=name)),
         "logout": lambda: auth.logout(request),
@@ -68,5 +69,7 @@ def do(request):
     return JsonResponse(results, safe=False)
 
 
-urlpatterns = [path("ready", lambda request: HttpResponse()), path("do", do)]
+urlpatterns = [path("ready", lambda request: HttpResponse()), path("do", do),
+               path("unlocked", holdfast_django.session_lock_exempt(lambda request: do(request))),
+               path("patient", holdfast_django.session_lock(wait=20)(lambda request: do(request)))]
 common.serve_wsgi(get_wsgi_application())

@@ -10,7 +10,7 @@ import flask_login
 import redis
 from flask import session
 
-from holdfast_flask import Holdfast
+from holdfast_flask import Holdfast, session_lock, session_lock_exempt
 
 app = flask.Flask(__name__)
 app.secret_key = "conformance"
@@ -63,6 +63,7 @@ QUERIES = {
 }
 ACTIONS = {
     "set": lambda key, value: session.update({key: value}),
+    "append": lambda key, text: session.update({key: session.get(key, "") + text}),
     "delete": lambda key: session.pop(key, None),
     "login": lambda name, remember=None: flask_login.login_user(User(name), remember=bool(remember)),
     "logout": flask_login.logout_user,
@@ -91,6 +92,18 @@ def do():
         result = (QUERIES.get(step) or ACTIONS[step])(*arguments)
         results.append(result if step in QUERIES else None)
     return flask.jsonify(results)
+
+
+@app.get("/unlocked")
+@session_lock_exempt
+def unlocked():
+    return do()
+
+
+@app.get("/patient")
+@session_lock(wait=20)
+def patient():
+    return do()
 
 
 common.serve_wsgi(app)

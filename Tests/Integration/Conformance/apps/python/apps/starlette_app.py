@@ -11,7 +11,7 @@ from starlette.applications import Starlette
 from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Route
 
-from holdfast_starlette import Holdfast, SessionMiddleware, Starsessions
+from holdfast_starlette import Holdfast, SessionMiddleware, Starsessions, session_lock, session_lock_exempt
 
 # starsessions knows no users, so an app that uses it keeps the user's id in the session.
 USER_KEY = "user_id"
@@ -41,6 +41,7 @@ async def do(request):
     }
     actions = {
         "set": session.__setitem__,
+        "append": lambda key, text: session.update({key: session.get(key, "") + text}),
         "delete": lambda key: session.pop(key, None),
         "login": lambda name: holdfast.login(request, name),
         "logout": lambda: holdfast.logout(request),
@@ -67,7 +68,18 @@ async def do(request):
     return JSONResponse(results)
 
 
-app = Starlette(routes=[Route("/ready", lambda request: Response()), Route("/do", do)])
+@session_lock_exempt
+async def unlocked(request):
+    return await do(request)
+
+
+@session_lock(wait=20)
+async def patient(request):
+    return await do(request)
+
+
+app = Starlette(routes=[Route("/ready", lambda request: Response()), Route("/do", do), Route("/unlocked", unlocked),
+                        Route("/patient", patient)])
 if common.IS_LEGACY:
     import redis.asyncio
     import starsessions

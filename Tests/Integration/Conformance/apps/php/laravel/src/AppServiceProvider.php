@@ -24,8 +24,11 @@ final class AppServiceProvider extends ServiceProvider
         Auth::provider('files', fn () => new Users());
         Route::middlewareGroup('site', [EncryptCookies::class, AddQueuedCookiesToResponse::class, StartSession::class]);
         Route::get('/ready', fn () => '');
-        Route::get('/do', fn (Request $request, Sessions $sessions) => $this->run($request, $sessions))
-            ->middleware('site');
+        $routes = ['/do' => [], '/unlocked' => ['session.lock:off'], '/patient' => ['session.lock:20']];
+        foreach ($routes as $path => $own) {
+            Route::get($path, fn (Request $request, Sessions $sessions) => $this->run($request, $sessions))
+                ->middleware(['site', ...$own]);
+        }
     }
 
     private function run(Request $request, Sessions $sessions): Response

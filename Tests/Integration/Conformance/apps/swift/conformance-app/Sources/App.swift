@@ -19,8 +19,16 @@ import Hummingbird
         throw HTTPError(.forbidden)
       }
     router.add(middleware: WebSessionMiddleware(sessions))
-    router.get("/do") { request, _ in
-      try await Steps(sessions: sessions).respond(to: request.uri.queryParameters.require("steps"))
+    let routes: [String: WebSession.LockPolicy?] = [
+      "/do": nil, "/unlocked": .skip, "/patient": .lock(wait: .seconds(20)),
+    ]
+    for (path, policy) in routes {
+      let group = router.group(RouterPath(path))
+      if let policy { group.add(middleware: SessionLockMiddleware(policy)) }
+      group.get { request, _ in
+        try await Steps(sessions: sessions)
+          .respond(to: request.uri.queryParameters.require("steps"))
+      }
     }
     let address = BindAddress.hostname("127.0.0.1", port: number("PORT") ?? 8080)
     try await Application(router: router, configuration: .init(address: address)).runService()
@@ -45,6 +53,7 @@ import Hummingbird
     var settings = WebSessionSettings()
     settings.idleTimeout = number("IDLE").map { .seconds($0) }
     settings.locksSessions = number("LOCK") == 1
+    settings.lockWait = number("LOCK_WAIT").map { .seconds($0) }
     settings.limit = number("LIMIT")
     if variable("LIMIT_POLICY") == "reject" { settings.limitPolicy = .reject }
     if variable("BIND") == "enforce" { settings.binding = .enforce }

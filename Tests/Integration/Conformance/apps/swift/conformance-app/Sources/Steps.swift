@@ -35,6 +35,9 @@ struct Steps {
     switch step[0] {
     case "get", "render": return try await session.value(String.self, forKey: step[1])
     case "set": try await session.setValue(step[2], forKey: step[1])
+    case "append":
+      let text = try await session.value(String.self, forKey: step[1]) ?? ""
+      try await session.setValue(text + step[2], forKey: step[1])
     case "delete": try await session.removeValue(forKey: step[1])
     case "user": return try await session.user()
     case "login": try await session.login(step[1])
