@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Types the locks guide's commands into one redis-cli for each prompt, because a lock ends with its process."""
+"""Types a guide's commands into one redis-cli for each prompt, because a lock ends with its process."""
 import contextlib
 import itertools
 import re
@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 import excerpt
 
-PAGE = "Sources/Documentation/guides/locks.md"
+PAGES = ("Sources/Documentation/guides/locks.md", "Sources/Documentation/guides/first-session.md")
 SECONDS = 120
 
 

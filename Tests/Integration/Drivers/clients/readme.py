@@ -148,6 +148,43 @@ found = stored(id)["visits"]
 puts "error #{found} visits and not #{count}" if found != count
 """,
 }
+# Ten parallel visits with one id, which must all count. PHP's run in processes, and the others share their client.
+PARALLEL = {
+    "php": """
+$id = visit(null);
+for ($number = 0; $number < 10; $number++) {
+  if (pcntl_fork() === 0) {
+    $redis = new Redis();
+    $redis->connect(getenv('SOCKET'));
+    update($id, fn ($data) => usleep(20000) ?? ['visits' => $data['visits'] + 1]);
+    exit;
+  }
+}
+while (pcntl_wait($status) > 0);
+echo stored($id)['visits'];
+""",
+    "js": """
+(async () => {
+  await client.connect();
+  const id = await visit();
+  await Promise.all(Array.from({ length: 10 }, () => visit(id)));
+  console.log((await stored(id)).visits);
+  await client.quit();
+})();
+""",
+    "python": """
+import concurrent.futures, time
+id = visit(None)
+with concurrent.futures.ThreadPoolExecutor(10) as pool:
+    list(pool.map(update, [id] * 10, [lambda data: time.sleep(0.02) or {"visits": data["visits"] + 1}] * 10))
+print(stored(id)["visits"])
+""",
+    "ruby": """
+id = visit(nil)
+Array.new(10) { Thread.new { update(id) { |data| sleep(0.02) && { "visits" => data["visits"] + 1 } } } }.each(&:join)
+puts stored(id)["visits"]
+""",
+}
 WANTED = '[true,true,{"visits":2},{"visits":1},null]'
 
 
@@ -164,10 +201,12 @@ def main():
     program = example(language).replace("/run/holdfast/holdfast.sock", socket) + HELPERS[language]
     if mode == "loop":
         os.execvp(command[0], [*command, program + LOOPS[language].replace("STOP", sys.argv[4])])
-    for setup in sorted({"", OTHER_PROTOCOL.get(language, "")}):
-        done = subprocess.run([*command, program + setup + calls], capture_output=True, text=True, check=False)
-        if done.returncode != 0 or done.stdout.strip() != WANTED:
-            sys.exit(f"Error: {done.stdout.strip()} is not {WANTED}: {done.stderr.strip()[-500:]}")
+    runs = [(setup + calls, WANTED) for setup in sorted({"", OTHER_PROTOCOL.get(language, "")})]
+    for text, wanted in [*runs, (PARALLEL[language], "11")]:
+        done = subprocess.run([*command, program + text], capture_output=True, text=True, check=False,
+                              env={**os.environ, "SOCKET": socket})
+        if done.returncode != 0 or done.stdout.strip() != wanted:
+            sys.exit(f"Error: {done.stdout.strip()} is not {wanted}: {done.stderr.strip()[-500:]}")
 
 
 if __name__ == "__main__":
