@@ -9,6 +9,7 @@ start_steps() {
   mkdir -p "$step_logs"
   touch "$step_logs/results"
   step_queue=()
+  declare -gA background_steps=()
 }
 
 # Drops the lines about tests that started, passed or were skipped, and the fuzzers' statistics. The log keeps them.
@@ -84,6 +85,30 @@ queued_step() {
   step "$@" >"$step_logs/$1.output"
   flock "$step_logs" cat "$step_logs/$1.output"
   rm "$step_logs/$1.output"
+}
+
+# background NAME PROGRAM...: starts a step that has no deadline, and gets only the CPU time that all others leave.
+# Linux may share the CPU equally between sessions, whatever their processes' priority, so both are lowered.
+background() {
+  # shellcheck disable=SC2016
+  setsid -w bash -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; chrt --idle --pid 0 $$
+    . "$0/lib.sh" && . "$0/steps.sh" && step_logs=$1 && step "${@:2}"' \
+    "${project:?}/Tests/Tools" "$step_logs" "$@" >"$step_logs/$1.output" 2>&1 </dev/null &
+  background_steps[$1]=$!
+  trap 'for group in "${background_steps[@]}"; do kill -- "-$group" 2>/dev/null; done' EXIT
+}
+
+# await NAME: waits for a background step, prints its output and returns its result.
+await() {
+  local status=0
+  wait "${background_steps[$1]}" || status=1
+  unset "background_steps[$1]"
+  cat "$step_logs/$1.output"
+  rm "$step_logs/$1.output"
+  if ! grep -q "^$1 " "$step_logs/results"; then
+    printf '%-20s FAILED\n' "$1" | tee -a "$step_logs/results" >>"$step_logs/$1.log"
+  fi
+  return $status
 }
 
 # Prints the names of the steps with this result.
