@@ -148,10 +148,10 @@ extension HoldfastError: CustomStringConvertible {
     return "\(word) \(detail)"
   }
 
-  /// Whether a middleware answers with status 503. This includes a lock that was not acquired.
+  /// Whether a middleware answers with status 503. This includes a busy or lost lock.
   package var isUnavailable: Bool {
     switch self {
-    case .lockBusy, .unreplicated: true
+    case .lockBusy, .lockLost, .unreplicated: true
     default: isTemporary
     }
   }

@@ -48,6 +48,7 @@ extension WebSession {
   /// - Throws: ``HoldfastError`` if the store fails, or ``WebSessionError/finished``.
   @discardableResult public func rotateID() async throws -> Bool {
     try await changing {
+      if hasFormerData, stored?.user == nil { forget(becoming: .empty) }
       startOverIfSuperseded()
       guard let stored else { return false }
       if try await changeID(of: stored, SessionOptions(address: address)) { return true }
@@ -113,6 +114,10 @@ extension WebSession {
     guard let stored else {
       forget(becoming: state)
       return false
+    }
+    // The login lives on under an id that only a repeated request has.
+    if hasFormerData, stored.user != nil {
+      throw HoldfastError.lockBusy(remainingMilliseconds: nil)
     }
     let ended = try await store.destroy(stored.id)
     await didEnd()

@@ -46,6 +46,7 @@ extension WebSession {
   func forget(becoming next: State) {
     state = next
     values = SessionValues()
+    hasFormerData = false
   }
 
   func create(user: String?) async throws {
@@ -53,7 +54,7 @@ extension WebSession {
     if cookieSeconds != nil { values.renewed = Int(WallClock.milliseconds / 1000) }
     let id = try await store.start(values.object.bytes, options(user: user))
     state = .live(Stored(id: id, user: user, base: values, version: 1))
-    sendsCookie = true
+    (sendsCookie, hasFormerData) = (true, false)
   }
 
   func options(user: String?) throws -> SessionOptions {

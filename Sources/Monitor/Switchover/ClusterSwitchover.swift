@@ -41,12 +41,14 @@ extension TopologyMonitor {
   /// - Parameter deadline: No failover is requested after this time.
   func start(_ handover: ShardHandover, by deadline: Int64) async throws(FailoverRefusal) {
     let plan = status.cluster.map { ShardSwitchover(master: handover.master.address, in: $0) }
+    let (all, slow) = (plan?.candidates ?? [], nodeSpeeds.slow)
+    let replicas: [[NodeAddress]] = [all.filter { !slow.contains($0) }, all.filter(slow.contains)]
     // Posted first, because a probe may see the promotion before the reply is read here.
     try await handover.start(by: deadline) {
       inbox.post(.switchoverRequested(replica: handover.successor.address))
     }
     Task {
-      try? await handover.supersedeIfUnknown(withOneOf: plan?.candidates ?? []) {
+      try? await handover.supersedeIfUnknown(withOneOf: replicas) {
         inbox.post(.switchoverRequested(replica: $0))
       }
     }

@@ -9,25 +9,30 @@ extension ShardHandover {
   /// Leaves time to ask the successor before Redis ends the master's pause.
   private static let announcementMilliseconds: Int64 = 3000
   private static let marginMilliseconds: Int64 = 1000
+  /// Covers the checks before the second election. The pause ends as soon as that is won.
+  private static let checkMilliseconds: Int64 = 3000
   private static let pollInterval = Duration.milliseconds(100)
 
   /// If the successor may have won unnoticed, keeps the master paused until the voters allow
   /// another election, and then hands over to another replica. Call it after `start`.
   ///
-  /// - Parameter willRequest: Called with that replica just before the request.
+  /// - Parameters:
+  ///   - replicas: Groups of replicas, by preference.
+  ///   - willRequest: Called with that replica just before the request.
   func supersedeIfUnknown(
-    withOneOf replicas: [NodeAddress], willRequest: (NodeAddress) -> Void
+    withOneOf replicas: [[NodeAddress]], willRequest: (NodeAddress) -> Void
   ) async throws {
     let electionAt = Self.now + VoteCooldown.milliseconds + Self.marginMilliseconds
-    var next = site
-    next.successors = [replicas.filter { $0 != successor.address }]
+    let others = replicas.map { $0.filter { $0 != successor.address } }.filter { !$0.isEmpty }
+    let next = Site(master: site.master, successors: others, nodeLinks: site.nodeLinks)
     guard try await !isReplaced(by: Self.now + Self.announcementMilliseconds),
-      await Self.isMaster(successor) != false, next.successors != [[]]
+      await Self.isMaster(successor) != false, !others.isEmpty
     else { return }
-    let pause = electionAt + Self.marginMilliseconds - Self.now
+    let pause = electionAt + Self.checkMilliseconds - Self.now
     try await master.require(["CLIENT", "PAUSE", "\(pause)", "WRITE"])
+    // As before a stop, a refusal would be worse than anything that the other checks prevent.
     if try await isUnknown(until: electionAt),
-      let handover = try? await ShardHandover(next, purpose: .forced)
+      let handover = try? await ShardHandover(next, purpose: .nodeStop)
     {
       try await handover.start { willRequest(handover.successor.address) }
       guard try await isReplaced(by: Self.now + Self.marginMilliseconds) else { return }

@@ -11,7 +11,7 @@ package struct ShardHandover: Sendable {
   package struct Site: Sendable {
     let master: NodeAddress
     /// Groups of replicas, by preference. Within a group, the one with the most data is chosen.
-    var successors: [[NodeAddress]]
+    let successors: [[NodeAddress]]
     let nodeLinks: ServerLinks
     /// The masters that may be importing one of this master's slots.
     var otherMasters: [NodeAddress] = []
@@ -86,6 +86,14 @@ package struct ShardHandover: Sendable {
       retriesLeft -= 1
       try? await Task.sleep(for: Self.retryInterval)
     }
+  }
+
+  /// How many requests for votes the successor has sent; nil if it does not answer.
+  package func voteRequestCount() async -> Int? {
+    let replies = try? await successor.ask(
+      [["CLUSTER", "INFO"]], timeoutMilliseconds: ServerLinks.replyMilliseconds)
+    guard let info = replies?.first, info.infoField("cluster_state") != nil else { return nil }
+    return info.infoField("cluster_stats_messages_auth-req_sent").flatMap { Int($0) } ?? 0
   }
 
   /// Just after a failover, the master may not have heard that the successor follows it. It would

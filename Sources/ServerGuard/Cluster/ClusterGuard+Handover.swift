@@ -42,22 +42,27 @@ extension ClusterGuard {
     while true {
       let site = ShardHandover.Site(
         master: address, successors: successors.map { [$0] }, nodeLinks: ServerLinks(nodes.probe))
-      let successor: NodeAddress
+      let handover: ShardHandover
+      let requestCount: Int?
       do {
-        let handover = try await ShardHandover(site, purpose: .nodeStop)
+        handover = try await ShardHandover(site, purpose: .nodeStop)
+        requestCount = await handover.voteRequestCount()
         try await handover.start()
-        successor = handover.successor.address
       } catch {
         if error.isFinal { throw error }
         return .waiting("\(error)")
       }
+      let successor = handover.successor.address
       if try await waitForReplacement(survey, until: min(deadline, .now + Self.failoverTime)) {
         try await Task.sleep(for: Self.drainTime)
         return .done("Handed over the master role to \(successor).")
       }
       // A replica that has recently stood for election accepts the command, but cannot stand again.
+      // If it did stand, the voters would refuse the next replica, and so bar that one too.
       successors.removeAll { $0 == successor }
-      guard !successors.isEmpty, .now < deadline else {
+      guard !successors.isEmpty, .now < deadline, let requestCount,
+        await handover.voteRequestCount() == requestCount
+      else {
         return .waiting("not all nodes report replica \(successor) as the new master")
       }
     }
