@@ -95,7 +95,7 @@ background() {
     . "$0/lib.sh" && . "$0/steps.sh" && step_logs=$1 && step "${@:2}"' \
     "${project:?}/Tests/Tools" "$step_logs" "$@" >"$step_logs/$1.output" 2>&1 </dev/null &
   background_steps[$1]=$!
-  trap 'for group in "${background_steps[@]}"; do kill -- "-$group" 2>/dev/null; done' EXIT
+  trap 'kill -- "${background_steps[@]/#/-}" 2>/dev/null' EXIT
 }
 
 # await NAME: waits for a background step, prints its output and returns its result.

@@ -40,7 +40,7 @@ from holdfast_sessions.flask_state import (
     REQUEST_ATTRIBUTE, Configuration, RequestState, Session, changeable_state, current_state, is_copy,
 )
 from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
-from holdfast_sessions.lock_policy import policy_of, session_lock, session_lock_exempt
+from holdfast_sessions.lock_policy import LockPolicy, policy_of, session_lock, session_lock_exempt
 from holdfast_sessions.operation import Operation
 from holdfast_sessions.options import Options
 from holdfast_sessions.session_writer import MERGES_MAX
@@ -268,7 +268,7 @@ class Holdfast(SavingInterface):
         state = RequestState(configuration := self._configuration, cookie)
         options = configuration.options
         state.lifecycle.lock = SessionLock(
-            configuration.client.keep_alive, lambda: policy_of(_view(), options.lock, options), options.timeout,
+            configuration.client.keep_alive, lambda: _lock_policy(options), options.timeout,
             LOCK_MILLISECONDS, WAIT_MILLISECONDS)
         return state
 
@@ -326,8 +326,11 @@ def _call_serializer(method: Callable[[Any], Any], value: Any) -> Any:
     return method(value) if flask.has_request_context() else contextvars.Context().run(method, value)
 
 
-def _view() -> object:
-    return flask.current_app.view_functions.get(flask.request.endpoint or "") if flask.has_request_context() else None
+def _lock_policy(options: Options) -> LockPolicy:
+    if not flask.has_request_context():
+        return policy_of(None, None, options.lock, options)
+    view = flask.current_app.view_functions.get(flask.request.endpoint or "")
+    return policy_of(view, flask.request.method, options.lock, options)
 
 
 def _visitor(request: flask.Request) -> Visitor:

@@ -240,7 +240,8 @@ class SessionMiddleware:
             return
         options = holdfast._options
         endpoint = endpoint_of(scope.get("app", self.app), scope) if lock_policy.has_marked_views else None
-        policy, lifecycle.expects_lock = lock_policy.policy_of(endpoint, options.lock, options), options.lock
+        policy = lock_policy.policy_of(endpoint, scope.get("method"), options.lock, options)
+        lifecycle.expects_lock = options.lock
         if policy.locks:
             lifecycle.lock = SessionLock(holdfast._client.keep_alive, lambda: policy, options.timeout)
         try:

@@ -115,8 +115,8 @@ def a_request_that_lost_its_lock_overwrites_nothing(site):
         with site.paused(browser, [["append", "cart", "stalled"]], last_steps) as stalled:
             site.lab.ask("SESSION.UNLOCK", site.recorder.take()[0][1], site.recorder.token)
             browser.copy().do(["append", "cart", "later"])
-        expect((stalled.result().status >= 500, browser.get("cart")), (True, "later"),
-               f"a failure, and the cart after {last_steps}")
+        expect((stalled.result().status, browser.get("cart")), (503, "later"),
+               f"the status, and the cart after {last_steps}")
 
 
 @scenario(daemon=True)
@@ -127,7 +127,7 @@ def a_waiting_request_sees_the_session_before_its_new_id(site):
         old = browser.copy(route="/patient")
         with ThreadPoolExecutor(3) as pool, site.paused(browser, [["user"]], [change, ["set", "secret", "1"]]):
             waiting = [queue(site, pool, old.copy(), ["user"], ["get", "cart"], ["get", "secret"], *steps)
-                       for steps in ([], [["set", "planted", "1"]], [["rotate"]])]
+                       for steps in ([], [["set", "planted", "1"]], [["rotate"]] if before else [])]
         for future in waiting:
             expect(results(future)[:3], [user if before else None, "a", None], f"the session before {change[0]}")
             expect(site.cookie in future.result().cookies, False, "a cookie header")
@@ -143,6 +143,27 @@ def a_waiting_request_does_not_outlive_a_logout(site):
         with ThreadPoolExecutor(1) as pool, site.paused(browser.copy(), [["user"]], steps):
             waiting = queue(site, pool, browser.copy(route="/patient"), ["user"])
         expect(results(waiting), [None], f"the user after {steps[0][0]}")
+
+
+@scenario(daemon=True)
+def a_waiting_request_does_not_clear_the_new_cookie(site):
+    """A framework clears a session whose password hash is outdated."""
+    user = site.new_user()
+    browser = impatient_visitor(site, ["login", user])
+    with ThreadPoolExecutor(1) as pool, site.paused(browser, [["user"]], [["rotate"]]):
+        waiting = queue(site, pool, browser.copy(route="/patient"), ["user"], ["clear"])
+    expect((waiting.result().status, site.cookie in waiting.result().cookies, browser.user()), (503, False, user),
+           "the status, a cookie header and the user")
+
+
+@scenario(daemon=True, unless="ownLoginOnly")
+def a_double_click_stores_a_login_that_the_driver_cannot_see(site):
+    browser = impatient_visitor(site, ["set", "admin", "1"])
+    second, steps = browser.copy(route="/patient"), [["get", "admin"], ["rotate"], ["set", "account", "7"]]
+    with ThreadPoolExecutor(1) as pool, site.paused(browser, steps[:1], steps[1:]):
+        waiting = queue(site, pool, second, *steps)
+    results(waiting)
+    expect(second.do(["get", "account"], ["get", "admin"]), ["7", None], "the second click's session")
 
 
 @scenario(daemon=True)

@@ -40,7 +40,7 @@ function errorFor(reply, isNamespaced = false) {
   const [code] = reply.split(' ', 1);
   if (code === 'NOAUTH') return new HoldfastError('NOAUTH Holdfast requires a password; set the password option');
   if (code === 'SESSIONLIMIT') return new SessionLimitError(reply);
-  if (code === 'LOCKBUSY') return new SessionBusyError(reply);
+  if (code === 'LOCKBUSY' || code === 'LOCKLOST') return new SessionBusyError(reply);
   return OUTAGE_CODES.has(code) ? new UnavailableError(reply) : new HoldfastError(reply);
 }
 

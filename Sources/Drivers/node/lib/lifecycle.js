@@ -107,6 +107,8 @@ class Lifecycle {
       const needsData = snapshot.needsData || snapshot.visit?.options?.saveUninitialized === false;
       const isNeeded = storesEmpty || !needsData || dataKeys(session).length > 0;
       if (isNeeded && !defersData) await this.#create(snapshot, session, {});
+    } else if (snapshot.predecessor?.hasFormerData && !source.user && !user) {
+      if (!defersData) await this.#startOver(snapshot, session, source);
     } else if (snapshot.predecessor) {
       const options = { ip: snapshot.visit?.ip, idle: this.#idle(session) };
       snapshot.isGone = !await this.#replace(source, snapshot, session, options, defersData ? source.data : session);
@@ -185,6 +187,10 @@ class Lifecycle {
    */
   async destroy(snapshot) {
     const source = snapshot.predecessor ?? snapshot;
+    if (source.hasFormerData && source.user) {
+      snapshot.isGone = true;
+      throw new SessionBusyError('LOCKBUSY the session was not ended, because its id changed while the request waited');
+    }
     if (source.isStored) await this.#client.destroy(source.id);
     snapshot.predecessor = undefined;
     if (snapshot.visit) snapshot.visit.hasLoggedOut = true;
@@ -252,6 +258,16 @@ class Lifecycle {
       snapshot.isGone = typeof stored !== 'object' || !await this.#client.set(id, text, {});
     }
     this.#saved(snapshot, text, 1);
+  }
+
+  /**
+   * Stores only the request's own changes, because the former data may hold a login that the store cannot see.
+   * @type {(snapshot: Snapshot, session: Data, source: Snapshot) => Promise<void>}
+   */
+  async #startOver(snapshot, session, source) {
+    copyData(JSON.parse(merge(source.serialize(session), source.text, '{}')), session);
+    snapshot.isGone = dataKeys(session).length === 0;
+    if (!snapshot.isGone) await this.#create(snapshot, session, {});
   }
 
   /** @type {(snapshot: Snapshot, session: Data) => Promise<void>} */

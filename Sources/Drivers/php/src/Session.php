@@ -10,7 +10,9 @@ use Closure;
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Record;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\Exception\SessionLimitException;
+use Holdfast\Native\NativeFormat;
 
 /**
  * The lifecycle of one request's session. The framework adapters translate their events into these methods.
@@ -49,6 +51,8 @@ final class Session
     private bool $wasLostAtRead = false;
     /** Whether the data is from before the wait for the lock, during which another request changed the id. */
     private bool $hasFormerData = false;
+    /** A guest's former data after a rotation. A save then stores the request's own changes as a new session. */
+    private ?string $guestData = null;
     private ?HoldfastException $failure = null;
 
     public function __construct(
@@ -153,7 +157,11 @@ final class Session
     public function save(#[\SensitiveParameter] string $newId, string $data): void
     {
         $this->attempt(function () use ($newId, $data): void {
-            if ($this->id === null) {
+            if ($this->guestData !== null && $this->format instanceof NativeFormat) {
+                // The former data may hold a login that the driver cannot see.
+                $changes = $this->format->changes($data, $this->guestData);
+                $changes === null || $this->create($newId, $changes, $this->options());
+            } elseif ($this->id === null) {
                 $this->isEnded || $this->create($newId, $data, $this->options());
             } elseif ($this->hasFormerData) {
                 if ($data !== $this->data) {
@@ -166,7 +174,7 @@ final class Session
             }
         });
         $this->release();
-        // A request that continues after saving has given up the lock, so its later writes win.
+        // Except in Laravel, a request reads again before it saves again.
         $this->writer->merges = $this->alwaysMerges;
     }
 
@@ -200,6 +208,9 @@ final class Session
      */
     public function linkLogin(string $user): void
     {
+        if ($this->guestData !== null) {
+            $this->forget(false);
+        }
         if ($user !== $this->user && !$this->isEnded) {
             $this->attempt(fn () => $this->linked->add($user, $this->loginOptions($user)));
         }
@@ -223,7 +234,9 @@ final class Session
         }
         $this->attempt(function () use ($newId, $data): void {
             if ($this->id !== null && !$this->move($newId, $data, array_intersect_key($this->options(), ['IP' => 0]))) {
+                $guestData = $this->hasFormerData && $this->anyUser() === null ? $this->data : null;
                 $this->forget(true);
+                $this->guestData = $guestData;
             }
         });
     }
@@ -266,6 +279,10 @@ final class Session
     public function destroy(): void
     {
         $this->attempt(function (): void {
+            if ($this->hasFormerData && $this->anyUser() !== null) {
+                $this->forget(true);
+                $this->lock->fail(new SessionBusyException('LOCKBUSY the session was not ended, as its id changed'));
+            }
             if ($this->id !== null) {
                 $this->backend->destroy($this->id);
             }
@@ -378,7 +395,7 @@ final class Session
     {
         $this->isEnded = !$this->backend->create($id, $data, $options);
         if (!$this->isEnded) {
-            [$this->id, $this->data] = [$id, $data];
+            [$this->id, $this->data, $this->guestData] = [$id, $data, null];
             $this->startFrom(1);
         }
         return !$this->isEnded;
@@ -428,6 +445,7 @@ final class Session
         $this->release();
         [$this->id, $this->data, $this->user, $this->isEnded] = [null, '', null, $isEnded];
         $this->wasSuperseded = $this->wasLostAtRead = $this->hasFormerData = false;
+        $this->guestData = null;
     }
 
     /** @return array<string, list<string|int>> */

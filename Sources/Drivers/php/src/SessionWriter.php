@@ -63,7 +63,8 @@ final class SessionWriter
                 return $record instanceof Record;
             }
             $format = $this->format instanceof MergingFormat ? $this->format : throw $error;
-            [$merged, $version] = [$format->merge($data, $base, $record->data) ?? throw $error, $record->version];
+            [$merged, $version] = [$format->merge($data, $base, $record->data), $record->version];
+            $merged ?? $this->lock->fail(new SessionBusyException($error->getMessage()));
             if (!$format->overwrites($data, $base, $record->data)) {
                 continue;
             }

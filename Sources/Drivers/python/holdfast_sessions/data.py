@@ -84,6 +84,9 @@ class DataFormat:
             warn_about_zero()
         return None
 
+    def changes(self, data: Data, base: Data) -> Data:
+        return {key: value for key, value in data.items() if self._member(data, key) != self._member(base, key)}
+
     def overwrites(self, data: Data, base: Data, stored: Data) -> bool:
         """Returns whether `data` and `stored` have changed one key of `base` in different ways."""
         return any(len({self._member(each, key) for each in (data, base, stored)}) == 3

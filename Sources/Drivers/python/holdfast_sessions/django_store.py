@@ -105,7 +105,8 @@ class SessionStore(SessionBase):
             # Another attempt could make the request wait for another timeout.
             raise self.failure
         if (self.is_locking or self._may_lock) and not self._state.lock:
-            policy = policy_of(django_caller.view_of(self._request), self.is_locking, self._state.options)
+            view, method = django_caller.view_of(self._request), getattr(self._request, "method", None)
+            policy = policy_of(view, method, self.is_locking, self._state.options)
             self._state.lock = new_lock(self._state.options, lambda: policy)
         data = self._run(self._state.load())
         # A fixed expiry date must not slide with the idle timeout.

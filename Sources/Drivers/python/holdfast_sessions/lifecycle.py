@@ -35,6 +35,10 @@ class Lifecycle(SessionWriter):
         is_login_abandoned, self.next_id = self.next_id is not None, None
         if is_login_abandoned or (identity != self._identity and not self.has_explicit_login):
             yield from self._end()
+        if self._starts_over and (changes := self._format.changes(data, self._format.loads(self._base))):
+            dict.clear(data)
+            data.update(changes)
+            self.is_detached = False
         if self.is_detached:
             return False
         if self.id is None:
@@ -171,6 +175,7 @@ class Lifecycle(SessionWriter):
         self._promised_id = None
         yield from self.settle()
         if self.id is not None:
+            self._starts_over = self._has_former_data and not (self.user or self._identity)
             relabels &= bool(self.user and self.visitor.user_agent) and not self.is_lookup
             yield from self._change_id(
                 random_id(), *(self._device_arguments if relabels else self.visitor.ip_arguments))

@@ -2,8 +2,10 @@
 """Whether a request locks its session, and how long it waits: the app's settings, unless its view is marked."""
 from __future__ import annotations
 
+import functools
+import types
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeVar, overload
+from typing import Any, NamedTuple, TypeVar, cast, overload
 
 from .errors import ConfigurationError
 from .options import Options, is_wait
@@ -38,9 +40,14 @@ def session_lock_exempt(view: View) -> View:
     return _mark(view, LockPolicy(False))
 
 
-def policy_of(view: object, locks: bool, options: Options) -> LockPolicy:
-    """`locks` applies to a view without a mark. Django and Flask keep a view's class in `view_class`."""
-    own = getattr(view, _ATTRIBUTE, None) or getattr(getattr(view, "view_class", None), _ATTRIBUTE, None)
+def policy_of(view: object, method: str | None, locks: bool, options: Options) -> LockPolicy:
+    """`locks` applies to a view without a mark. A mark on the handler for the HTTP method precedes its class's."""
+    # Django and Flask call it view_class, and Django REST framework maps methods to the actions of cls.
+    owner = getattr(view, "view_class", None) or getattr(view, "cls", view)
+    name = (method or "").lower()
+    actions = getattr(view, "actions", None)
+    handler = getattr(owner, actions.get(name, name) if isinstance(actions, dict) else name, None)
+    own = next(filter(None, (getattr(each, _ATTRIBUTE, None) for each in (handler, view, owner))), None)
     policy = own if isinstance(own, LockPolicy) else LockPolicy(locks)
     return policy._replace(wait=options.lock_wait) if policy.wait is None else policy
 
@@ -48,5 +55,11 @@ def policy_of(view: object, locks: bool, options: Options) -> LockPolicy:
 def _mark(view: View, policy: LockPolicy) -> View:
     global has_marked_views
     has_marked_views = True
-    setattr(view, _ATTRIBUTE, policy)
-    return view
+    marked: Any = view
+    if isinstance(view, types.FunctionType):
+        # Another route may use the same function. Unlike a wrapper, a copy stays asynchronous or a generator.
+        marked = types.FunctionType(view.__code__, view.__globals__, None, view.__defaults__, view.__closure__)
+        marked.__kwdefaults__ = view.__kwdefaults__
+        functools.update_wrapper(marked, view)
+    setattr(marked, _ATTRIBUTE, policy)
+    return cast(View, marked)

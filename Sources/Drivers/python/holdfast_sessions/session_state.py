@@ -56,6 +56,8 @@ class SessionState:
         self._was_superseded = False
         # The data is from before the wait for the lock, during which another request changed the id.
         self._has_former_data = False
+        # A guest with such data has rotated the id, so a save stores the request's own changes as a new session.
+        self._starts_over = False
         self._version = 0
         # The encoded data as this request last read or wrote it, and the user whom it identifies.
         self._base = b""

@@ -17,6 +17,7 @@ from .session_reader import UNKNOWN_CODES, SessionReader
 MERGES_MAX = 64
 _CONFLICT = "The session was not saved because other requests kept changing it. Enable session locking."
 _BUSY = "LOCKBUSY the session was not saved, because another request changed the same key while this one had no lock"
+_MOVED = "LOCKBUSY the session was not ended, because its id changed while the request waited for the lock"
 
 
 @functools.cache
@@ -34,6 +35,8 @@ def random_id() -> str:
 class SessionWriter(SessionReader):
     def destroy(self, session_id: str) -> Operation[bool]:
         """Revokes any session by its id. Returns whether it existed."""
+        if self._has_former_data and self.user and session_id == self.id:
+            raise SessionBusyError(_MOVED)
         if not (self._is_loaded and session_id == self.id):
             if self._previous and SESSION_ID.fullmatch(session_id):
                 yield from self._previous.discard(session_id)
@@ -50,7 +53,7 @@ class SessionWriter(SessionReader):
         yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
         self.id, self._version, self.user = session_id, 1, user
         self.is_detached, self._was_superseded, self._is_loaded = False, False, True
-        self._is_provisional = True
+        self._is_provisional, self._has_former_data, self._starts_over = True, False, False
         self._note_stored(data, encoded)
 
     def _update(self, data: Data, encoded: bytes) -> Operation[bool]:

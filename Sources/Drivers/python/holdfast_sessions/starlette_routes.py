@@ -2,14 +2,32 @@
 """Finds a request's endpoint. Middleware runs before Starlette's router does that."""
 from __future__ import annotations
 
+import sys
+from collections.abc import Iterable
+from typing import Any
+
 from starlette.routing import Match
 from starlette.types import Scope
 
+_WRAPPERS_MAX = 32
 
-def endpoint_of(router: object, scope: Scope) -> object:
+
+def endpoint_of(app: object, scope: Scope) -> object:
     """Returns None if no route matches."""
-    for route in getattr(router, "routes", ()):
+    for route in _routes_of(app):
         match, child = route.matches(dict(scope))
         if match is Match.FULL:
-            return endpoint_of(route, {**scope, **child}) if getattr(route, "routes", None) else child.get("endpoint")
+            # A mount's endpoint is another app.
+            return endpoint_of(child.get("endpoint"), {**scope, **child}) or child.get("endpoint")
     return None
+
+
+def _routes_of(app: object) -> Iterable[Any]:
+    for _ in range(_WRAPPERS_MAX):
+        if routes := getattr(app, "routes", None):
+            # Newer versions of FastAPI keep an included router as one route.
+            flatten = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", None)
+            yield from flatten(routes) if flatten else routes
+            return
+        if (app := getattr(app, "app", None)) is None:
+            return

@@ -69,6 +69,14 @@ final class NativeFormat implements MergingFormat
         return false;
     }
 
+    /** Returns the keys of `$mine` that differ from `$base`, or null if there are none. */
+    public function changes(string $mine, string $base): ?string
+    {
+        $decode = fn (string $data): array => $this->isOpaque ? [] : PhpSerializer::decode($data, true) ?? [];
+        $changes = (new Changes($decode($base), $decode($mine)))->applyTo([]);
+        return $changes === [] ? null : PhpSerializer::encode($changes);
+    }
+
     public function unwrap(string $value): ?string
     {
         return $value;

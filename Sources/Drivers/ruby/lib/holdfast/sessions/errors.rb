@@ -16,7 +16,7 @@ module Holdfast
           Error.new('NOAUTH Holdfast requires a password; set the password option')
         when /\AERR .*is not a valid option/ then UnknownOptionError.new(reply)
         when /\ASESSIONLIMIT/ then SessionLimitError.new(reply)
-        when /\ALOCKBUSY/ then SessionBusyError.new(reply)
+        when /\ALOCK(BUSY|LOST)/ then SessionBusyError.new(reply)
         else (OUTAGE_CODES.include?(reply[/\A\w+/]) ? UnavailableError : Error).new(reply)
         end
       end

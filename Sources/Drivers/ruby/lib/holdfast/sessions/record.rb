@@ -34,6 +34,9 @@ module Holdfast
       # Allows a new session after a superseded id. That is safe because the request has seen none of the old data.
       def start_over = (@state = :new if superseded?)
 
+      # Whether a guest's data is from before the wait for the lock, during which another request changed the id.
+      def former_guest? = @has_former_data && stored? && users.empty?
+
       def locked? = !@lock.nil?
 
       def written? = @is_written == true
@@ -101,6 +104,10 @@ module Holdfast
       end
 
       def destroy
+        if @has_former_data && user && stored?
+          raise SessionBusyError, 'LOCKBUSY the session was not ended, because its id changed while the request waited'
+        end
+
         @client.destroy(id) if stored?
         unlock
       end

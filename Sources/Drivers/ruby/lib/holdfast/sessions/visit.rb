@@ -349,12 +349,21 @@ module Holdfast
       def store(text, is_empty)
         if !@record.stored?
           @record.create(text, **attributes) unless @record.gone? || is_empty || !text
+        elsif options[:renew] && text && @record.former_guest?
+          start_over(Payload.merge(text, @record.text, '{}'))
         elsif options[:renew]
           @record.regenerate(@new_id.call, text || @record.text, ip:, idle: (idle_seconds if new_lifetime?))
         elsif text && text != @record.text
           client.touch(@record.id, ip:, idle: idle_seconds) if new_lifetime?
           @record.write(text, ip:)
         end
+      end
+
+      # Stores only the request's own changes, because the former data may hold a login that the store cannot see.
+      def start_over(changes)
+        (current_data.keys - JSON.parse(changes).keys).each { |key| session.delete(key) }
+        @record = Record.new(client, @new_id.call)
+        changes == '{}' ? @record.revoke : @record.create(changes, **attributes)
       end
 
       def new_lifetime? = own_lifetime != @record.data[Payload::LIFETIME_KEY]
