@@ -321,7 +321,9 @@ def guard_with_barred_replica(lab: HostLab, settings: list[str]) -> Symptoms:
         node.wait_for_info("role:master")
         wait_for_writes(apps, seconds)
     guards.finish(guards.begin("stop", last, "--timeout", "10s"))
-    return _symptoms(lab, apps, began, failovers=4)
+    wait_for_writes(apps, CALM_SECONDS)
+    # Promotions are not counted: Redis 7.0 may reuse the barred replica's votes for a claim that all nodes ignore.
+    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=0, since=began, failovers=4)
 
 
 def guard_without_unpause(lab: HostLab, settings: list[str]) -> Symptoms:

@@ -20,7 +20,8 @@ DISCONNECTED = "DISCONNECTED"
 # Jobs and sessions that a client keeps, so that it pops and logs out those from before a fault.
 BACKLOG = 2
 # No lock is released or expires during a run.
-LOCK_MILLISECONDS = 600_000
+# Outlasts the longest case, because a lock that has expired counts as granted twice.
+LOCK_MILLISECONDS = 3_600_000
 # The default of failover.waitMilliseconds, for which the other requests wait.
 LOCK_WAIT_MILLISECONDS = 15_000
 # How long a notice may follow a missed message. On a cluster, it comes when the publisher's master has been replaced.
