@@ -26,16 +26,18 @@ def expect_busy(site, browser):
            "the status, Retry-After and a cookie header")
 
 
+def has_waiter(site):
+    """Whether a request has begun to wait for the lock since the recorder was last emptied."""
+    names = [command[0] for command in site.recorder.commands]
+    return b"SESSION.GET" in names and (
+        "queuesInProcess" in site.traits or b"SESSION.LOCK" in names[names.index(b"SESSION.GET"):])
+
+
 def queue(site, pool, browser, *steps):
     """Returns the future of a request that waits for the lock."""
-    def is_waiting():
-        names = [command[0] for command in site.recorder.commands]
-        return future.done() or (b"SESSION.GET" in names and ("queuesInProcess" in site.traits or any(
-            name == b"SESSION.LOCK" for name in names[names.index(b"SESSION.GET"):])))
-
     site.recorder.take()
     future = pool.submit(browser.request, *steps)
-    topology.wait_until("a waiting request", is_waiting, 20.0)
+    topology.wait_until("a waiting request", lambda: future.done() or has_waiter(site), 20.0)
     return future
 
 

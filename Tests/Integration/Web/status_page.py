@@ -9,10 +9,7 @@ nothing may overflow the window, a table cell or a diagram's box. The long tier 
 Exit status 0 if it is right, 77 if it could not be looked at; with CI=true that is a failure.
 """
 import base64
-import json
 import os
-import shutil
-import subprocess
 import sys
 import time
 
@@ -20,6 +17,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../Drivers"))
 import cluster_topology  # noqa: E402
 import topology  # noqa: E402
+from chromium import Chromium  # noqa: E402
 from process_lab import poll  # noqa: E402
 
 # Between two loads of a page that is not in the expected state yet.
@@ -49,71 +47,17 @@ LOOK = """(() => {
 })()"""
 
 
-class Chromium:
-    """Driven by its own protocol over two pipes, so that no driver has to be installed."""
-    def __init__(self, folder):
-        program = shutil.which("chromium")
-        if not program:
-            raise topology.Missing("no chromium found: install chromium")
-        from_us, self.requests = os.pipe()
-        self.answers, to_us = os.pipe()
-
-        def place():  # Commands come in by descriptor 3, answers go out by 4.
-            high = [os.dup(from_us), os.dup(to_us)]
-            spare = [os.dup2(number, 100 + place) for place, number in enumerate(high)]
-            os.dup2(spare[0], 3)
-            os.dup2(spare[1], 4)
-
-        with open(os.path.join(folder, "chromium.log"), "wb") as log:
-            self.process = subprocess.Popen(
-                [program, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                 "--remote-debugging-pipe", f"--user-data-dir={folder}/chromium", "about:blank"],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=place, close_fds=False)
-        os.close(from_us)
-        os.close(to_us)
-        self.buffer, self.number, self.session = b"", 0, None
-        target = self.ask("Target.createTarget", url="about:blank")["targetId"]
-        self.session = self.ask("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
-        self.ask("Page.enable")
-
-    def ask(self, method, **parameters):
-        self.number += 1
-        request = {"id": self.number, "method": method, "params": parameters}
-        if self.session:
-            request["sessionId"] = self.session
-        os.write(self.requests, json.dumps(request).encode() + b"\0")
-        answer = self.wait_for(lambda message: message.get("id") == self.number)
-        if "error" in answer:
-            raise RuntimeError(f"{method}: {answer['error']}")
-        return answer["result"]
-
-    def wait_for(self, is_it):
-        while True:
-            while b"\0" not in self.buffer:
-                chunk = os.read(self.answers, 1 << 16)
-                if not chunk:
-                    raise RuntimeError("Chromium has ended")
-                self.buffer += chunk
-            message, _, self.buffer = self.buffer.partition(b"\0")
-            message = json.loads(message)
-            if is_it(message):
-                return message
-
+class PageViewer(Chromium):
     def look(self, url, width, height, scheme):
         """What the page says of itself."""
         self.ask("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1,
                  screenWidth=width, screenHeight=height, mobile=width < 500)
         self.ask("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
-        self.ask("Page.navigate", url=url)
-        self.wait_for(lambda message: message.get("method") == "Page.loadEventFired")
-        return self.ask("Runtime.evaluate", expression=LOOK, returnByValue=True)["result"]["value"]
+        self.open(url)
+        return self.evaluate(LOOK)
 
     def picture(self):
         return base64.b64decode(self.ask("Page.captureScreenshot")["data"])
-
-    def stop(self):
-        self.process.kill()
-        self.process.wait()
 
 
 def check_windows(browser, url, situation, mentions, roles=(), least_dots=0):
@@ -181,7 +125,7 @@ def main():
     browser = None
     failures = []
     try:
-        browser = Chromium(lab.folder)
+        browser = PageViewer(lab.folder)
         lab.start()
 
         # The automatic refresh could replace the document while it is being inspected.
