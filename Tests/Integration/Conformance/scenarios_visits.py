@@ -20,9 +20,9 @@ RUN = """run = (steps, signal) => fetch(`/patient?steps=${encodeURIComponent(JSO
 
 
 def poll_during_a_slow_request(site, app):
-    """Returns the statuses of the polls, and of another visitor's request behind them, or None for one that still waits.
+    """Returns the statuses of the polls, and of another visitor's request behind them. None means no response.
 
-    The pool admits requests as an app server's workers do. The slow request occupies one worker, and the polls the rest.
+    The pool stands for an app server's workers. The slow request occupies one of them, and the polls the rest.
     """
     visitor, other = site.browser(app), site.browser(app)
     visitor.do(["set", "cart", ""])
@@ -34,7 +34,8 @@ def poll_during_a_slow_request(site, app):
 
 @scenario(daemon=True)
 def polls_during_a_slow_request_leave_workers_for_others(site):
-    expect(poll_during_a_slow_request(site, site.app(lock=1, lock_wait=1)), [503] * (WORKERS - 1) + [200], "the statuses")
+    app = site.app(lock=1, lock_wait=1)
+    expect(poll_during_a_slow_request(site, app), [503] * (WORKERS - 1) + [200], "the statuses")
 
 
 @scenario(daemon=True, needs="legacy")
