@@ -32,6 +32,7 @@ jobs:
           - drivers
           - manual
           - conformance
+          - recipes
           - apps
           - systemd
           - containers
