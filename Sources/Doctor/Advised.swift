@@ -70,6 +70,12 @@ extension Doctor {
     "lazyfree-lazy-expire", "lazyfree-lazy-eviction", "replica-lazy-flush",
   ]
 
+  /// The sizes up to which Redis must store values compactly, for sessions and for user indexes.
+  /// Redis 7.0 and Valkey still accept these names.
+  package static let compactValueLimits: [(parameter: String, bytes: Int64)] = [
+    ("hash-max-ziplist-value", 1024), ("zset-max-ziplist-value", 80),
+  ]
+
   static let failoverTimeoutMilliseconds = 15_000
   static let minReplicasMaxLagSeconds = 10
   static let advisedClientsMax = 10_000

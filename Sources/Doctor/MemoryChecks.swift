@@ -3,8 +3,23 @@
 // Memory, eviction and buffer limits.
 extension Doctor {
   static let memoryChecks: [Check] = [
-    eviction, memoryLimit, evicted, outputLimits, idleTimeout, blockingFrees,
+    eviction, memoryLimit, evicted, outputLimits, idleTimeout, blockingFrees, encodings,
   ]
+
+  private static let encodings: Check = { facts in
+    facts.reachableNodes.compactMap { node in
+      let commands: [String] =
+        compactValueLimits
+        .filter { node.number($0.parameter) ?? .max < $0.bytes }
+        .map { "CONFIG SET \($0.parameter) \($0.bytes)" }
+      guard !commands.isEmpty else { return nil }
+      return Finding(
+        .advice, "sessions-not-compact", node.address,
+        "native sessions can take twice as much memory as they need",
+        "Redis' compact encoding is limited to shorter values. If you use native sessions, run "
+          + "\(commands.joined(separator: ", ")) on every node. Then run CONFIG REWRITE.")
+    }
+  }
 
   private static let blockingFrees: Check = { facts in
     facts.reachableNodes.compactMap { node in

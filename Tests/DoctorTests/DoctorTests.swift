@@ -212,6 +212,8 @@ struct DoctorTests {
     ("cluster-mode", .critical, { $0.nodes[0].info["redis_mode"] = "cluster" }),
     ("eviction", .critical, { $0.nodes[0].settings["maxmemory-policy"] = "allkeys-lru" }),
     ("eviction", .critical, { $0.nodes[0].settings["maxmemory-policy"] = "volatile-ttl" }),
+    ("sessions-not-compact", .advice, { $0.nodes[0].settings["hash-max-ziplist-value"] = "64" }),
+    ("sessions-not-compact", .advice, { $0.nodes[0].settings["zset-max-ziplist-value"] = "64" }),
     ("maxmemory-unset", .advice, { $0.nodes[0].settings["maxmemory"] = "0" }),
     ("memory-nearly-full", .warning, { $0.nodes[0].info["used_memory"] = "1000000000" }),
     ("memory-full", .critical, { $0.nodes[0].info["used_memory"] = "1073741000" }),

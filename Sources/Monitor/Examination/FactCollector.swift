@@ -13,7 +13,7 @@ package struct FactCollector<Failure: Error> {
       "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
       "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
       "client-query-buffer-limit", GuardMark.parameter,
-    ] + Doctor.lazyFreeParameters
+    ] + Doctor.lazyFreeParameters + Doctor.compactValueLimits.map(\.parameter)
   }
 
   /// The maximum number of other nodes at which a node's `masterauth` is tested.

@@ -114,8 +114,7 @@ enum Templates {
 
     # Store native sessions and user indexes compactly, which roughly halves their memory use. Redis 7.0 also calls these
     # settings *-listpack-value.
-    hash-max-ziplist-value 1024
-    zset-max-ziplist-value 80
+    \(Doctor.compactValueLimits.map { "\($0.parameter) \($0.bytes)" }.joined(separator: "\n"))
     """
 
   static let usersAndTLS = """
