@@ -276,8 +276,8 @@ let package = Package(
     .testTarget(
       name: "ProxyTests",
       dependencies: [
-        "Failover", "Proxy", "ProxyTestKit", "RESP", "Scenarios", "Sessions", "TestSupport",
-        .product(name: "Histogram", package: "hdrhistogram-swift"),
+        "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "Scenarios", "Sessions",
+        "TestSupport", .product(name: "Histogram", package: "hdrhistogram-swift"),
       ],
       exclude: ["Fixtures"],
       swiftSettings: strict),

@@ -172,7 +172,7 @@ struct ArgumentReader {
 
   func failure(_ text: String) -> CommandError { CommandError("ERR \(command.name): \(text)") }
 
-  private static func word(_ bytes: UnsafeRawBufferPointer) -> String {
+  static func word(_ bytes: UnsafeRawBufferPointer) -> String {
     // No option is longer, so a longer argument need not be decoded.
     bytes.count > 16 ? "" : String(decoding: bytes, as: UTF8.self).uppercased()
   }

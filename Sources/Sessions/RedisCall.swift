@@ -36,6 +36,12 @@ public struct RedisCall: Sendable, Equatable {
   public internal(set) var acknowledgesWrite: Bool
   /// Whether the session command continues if this call fails.
   private(set) var isOptional = false
+  /// Whether a ``SessionStep/confirm(timeoutMilliseconds:)`` must cover it. An optional call needs
+  /// no cover, because the command would also continue without it.
+  package internal(set) var needsConfirmation = true
+  /// Set for a call of the lock table whose result is needed before replicas have it. If its reply
+  /// is held, it is also reported immediately, under this ticket.
+  package internal(set) var earlyTicket: UInt64?
   /// Whether a read of the global epoch waits for its shard, instead of using an earlier reply.
   package internal(set) var needsCurrentEpoch = false
   /// Where a cluster executes it.
@@ -163,6 +169,7 @@ public struct RedisCall: Sendable, Equatable {
     }
     self.init(frame, last.script, keyCount: last.keyCount, .guarded, calls.contains { $0.isWrite })
     acknowledgesWrite = calls.contains { $0.acknowledgesWrite }
+    needsConfirmation = calls.contains { $0.needsConfirmation }
     self.lead = lead
   }
 
@@ -202,7 +209,7 @@ public struct RedisCall: Sendable, Equatable {
   /// A copy whose failure does not end the session command.
   var optional: RedisCall {
     var call = self
-    call.isOptional = true
+    (call.isOptional, call.needsConfirmation) = (true, false)
     return call
   }
 

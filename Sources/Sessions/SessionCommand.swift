@@ -97,12 +97,13 @@ public final class SessionCommand: Sendable {
         + "match, the reply ends with mismatch = 1. ANYIP skips the binding check. Errors: "
         + "BINDMISMATCH."),
     SessionCommand(
-      .set, "id data [VERSION v] [MERGE base] [TOKEN t] [KEEPTTL]", 3...10, writes: true,
+      .set, "id data [VERSION v] [MERGE base] [TOKEN t] [KEEPTTL] [UNLOCK]", 3...11, writes: true,
       "Replaces the data of a live session and returns its version. VERSION requires that "
         + "version, and TOKEN requires the lock. With MERGE, a version conflict is resolved by "
         + "applying the top-level differences between the JSON objects base and data to the "
         + "stored data. Unchanged data keeps its version. Extends the idle timeout unless "
-        + "KEEPTTL is given. Errors: NOSESSION, CONFLICT, LOCKLOST, TOOBIG."),
+        + "KEEPTTL is given. UNLOCK releases the lock of TOKEN if the write succeeds. Errors: "
+        + "NOSESSION, CONFLICT, LOCKLOST, TOOBIG."),
     SessionCommand(
       .touch, "id [IP addr] [IDLE s] [ABSOLUTE s] [META json]", 2...10, writes: true,
       "Extends the idle timeout and applies the given options. ABSOLUTE counts from now. "
@@ -174,16 +175,20 @@ public final class SessionCommand: Sendable {
         + "daemon. FOR limits the run time, and CURSOR resumes a scan. Cursor 0 means that the "
         + "scan is complete. After a failover, start again without CURSOR."),
     SessionCommand(
-      .lock, "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms]", 2...12,
-      writes: true,
+      .lock,
+      "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms] [GET [option ...]]",
+      2...24, writes: true,
       "Locks a session. Returns a token and a fencing number. RENEW keeps extending the lock for "
-        + "up to that time, while its owner holds it. Errors: LOCKBUSY, NOMASTER."),
+        + "up to that time, while its owner holds it. GET comes last, and takes the options of "
+        + "SESSION.GET. If the session could be read without another round trip, the reply ends "
+        + "with it. Errors: LOCKBUSY, NOMASTER."),
     SessionCommand(
       .extend, "id token ms", 4...4, writes: true,
       "Sets the TTL of a lock. Returns 1, or 0 if the token does not hold the lock."),
     SessionCommand(
-      .unlock, "id token", 3...3, writes: true,
-      "Releases a lock. Returns 1, or 0 if the token does not hold the lock."),
+      .unlock, "id token [NOWAIT]", 3...4, writes: true,
+      "Releases a lock. Returns 1, or 0 if the token does not hold the lock. NOWAIT replies "
+        + "before replicas have the release, which is repeated if a failover loses it."),
     SessionCommand(
       .help, "[command]", 1...2, writes: false,
       "Describes all session commands, or the given one."),

@@ -202,6 +202,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// same socket write. ``activating(_:_:)`` batches these for many commands.
   package var activation: Activation? { work.activation }
 
+  /// What the lock table must learn before the reply, unless that is an error.
+  package var lockRelease: LockRelease? { work.lockRelease }
+
   /// Cleanup to run after the reply, which does not depend on it.
   package var remainder: SessionOperation? {
     work.remainder.map { SessionOperation(command, $0) }

@@ -39,6 +39,7 @@ protocol SessionWork: Sendable {
   var logouts: [PendingRevocation] { get }
   var activation: Activation? { get }
   var remainder: (any SessionWork)? { get }
+  var lockRelease: LockRelease? { get }
 }
 
 extension SessionWork {
@@ -65,6 +66,7 @@ extension SessionWork {
   var logouts: [PendingRevocation] { [] }
   var activation: Activation? { nil }
   var remainder: (any SessionWork)? { nil }
+  var lockRelease: LockRelease? { nil }
 }
 
 extension SessionStep {

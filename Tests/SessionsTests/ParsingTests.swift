@@ -156,7 +156,8 @@ import Testing
     -> SessionStep
   {
     var step = operation.received(reply, nowMilliseconds: 0)
-    for _ in 1...3 {
+    // Without the replies to its leading requests, a step sends them one by one.
+    for _ in 1...6 {
       if case .call = step { step = operation.received(reply, nowMilliseconds: 0) }
     }
     return step

@@ -37,7 +37,7 @@ import Testing
   /// the same write once this host knows whose session it is.
   @Test func typicalReadIsOneRoundTripWithoutScript() async throws {
     try await withSessions(replaying: false) { rig, runner in
-      let id = try runner.run("CREATE", "data", "USER", "u1").id
+      let id = try rig.connect().run("CREATE", "data", "USER", "u1").id
       let get = { try runner.run([bytes("GET"), id, bytes("REASON")]) }
       #expect(try get()["user"] == .text("u1"))
       #expect(

@@ -55,6 +55,7 @@ final class ClusterCalls: WorkerComponent {
       merges.append((merge, parts.count))
     }
     run.leadReplies = 0
+    run.stepCount += 1
     let request = request(.call(run, merges), of: run, client, position, partCount: planned.count)
     // A lane charges a call only while it is in flight, not while its shard is down.
     for one in planned { request.keptBytes += one.call.byteCount }
@@ -208,7 +209,7 @@ final class ClusterCalls: WorkerComponent {
   {
     if run.confirmsAllShards {
       for owner in cluster.map.owners where run.shards[owner.shard] == nil {
-        run.shards[owner.shard] = cluster.upstream(owner.shard).view.generation
+        run.shards[owner.shard] = .init(generation: cluster.upstream(owner.shard).view.generation)
       }
     }
     // A key in a half-open slot may be alive on the importing master, where no command finds it.
@@ -223,11 +224,12 @@ final class ClusterCalls: WorkerComponent {
       let part = ClusterPart(request, index: 0, .shard(0), payload)
       return cluster.submit(part, of: client, reply: Self.confirmation(!isUnconfirmable))
     }
-    for (index, (shard, generation)) in shards.enumerated() {
+    for (index, (shard, use)) in shards.enumerated() {
       let part = ClusterPart(request, index: index, .shard(shard), payload)
       part.fallback = Self.confirmation(false)
-      let isSameMaster = cluster.upstream(shard).view.generation == generation
-      cluster.submit(part, of: client, reply: isSameMaster ? nil : part.fallback)
+      let isSameMaster = cluster.upstream(shard).view.generation == use.generation
+      let isKnown = !isSameMaster || use.isReplicated
+      cluster.submit(part, of: client, reply: isKnown ? Self.confirmation(isSameMaster) : nil)
     }
   }
 
@@ -254,7 +256,7 @@ extension SessionRun {
   /// Records that a shard has answered one of the command's calls.
   func noteShard(_ upstream: Upstream, for part: ClusterPart) {
     guard case .call(let call) = part.payload, part.fallback == nil,
-      shards[upstream.id.index] != Self.lostGeneration
+      shards[upstream.id.index]?.generation != Self.lostGeneration
     else { return }
     if part.readsGlobalEpoch {
       // A session that does not match this epoch gets no tombstone, so only the epoch revokes it.
@@ -262,7 +264,11 @@ extension SessionRun {
       let isRegeneration = operation?.command.kind == SessionCommand.Kind.regenerate
       guard call.needsCurrentEpoch, !isRegeneration else { return }
     }
-    shards[upstream.id.index] = upstream.view.generation
+    // The parts of one step can use different connections, so one's round does not cover another.
+    let hasUncovered = shards[upstream.id.index].map { $0.step == stepCount && !$0.isReplicated }
+    shards[upstream.id.index] = ShardUse(
+      generation: upstream.view.generation, step: stepCount,
+      isReplicated: part.isReplicated && hasUncovered != true)
   }
 
   /// Restarts the command if it has used a shard whose master was replaced. If it cannot restart,
@@ -271,6 +277,6 @@ extension SessionRun {
     guard shards[upstream.id.index] != nil else { return }
     hasLostMaster = true
     operation?.masterChanged()
-    shards[upstream.id.index] = isOutdated ? nil : Self.lostGeneration
+    shards[upstream.id.index] = isOutdated ? nil : ShardUse(generation: Self.lostGeneration)
   }
 }

@@ -28,6 +28,16 @@ struct HostCommands: WorkerComponent {
     return .doneBefore(.settle)
   }
 
+  /// Passes the release of a `SESSION.SET` to the lock queue. The reply waits for it, or the
+  /// client's next request could find the lock busy.
+  func finish(_ release: LockRelease, of client: Client, _ position: UInt64, _ run: SessionRun) {
+    (run.wait, run.call) = (.host, nil)
+    let ask = HostAsk(
+      client: client.id, position: position, peer: client.peer, version: client.version,
+      arguments: release.arguments, isExecuted: release.isExecuted)
+    context.outbox.append(.lock(ask))
+  }
+
   func handleConsole(_ client: Client, _ arguments: RequestArguments) -> Disposition {
     guard client.order.isSettled else { return .wait(.settle) }
     if client.isApp { context.meter.askedConsole() }

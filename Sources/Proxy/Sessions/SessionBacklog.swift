@@ -23,6 +23,8 @@ struct SessionBacklog {
   private var activations: [(linkChoice: Int, entries: [Activation])] = []
   /// Clients that have disconnected while their commands are still running.
   private(set) var absent: [ClientID] = []
+  /// How many times any master has been replaced.
+  private(set) var masterChangeCount = 0
   /// When background work first had a master to run on.
   var firstWorkMilliseconds: Int64?
   /// The internal clients that run the daemon's own session commands.
@@ -34,11 +36,13 @@ struct SessionBacklog {
     case locks, ends
     /// Uses the same link as the commands that create the sessions.
     case activations(linkChoice: Int)
+    /// Uses the same link as the clients whose reads it runs.
+    case readsAhead(linkChoice: Int)
 
     var origin: Client.Origin {
       switch self {
       case .locks: .daemon
-      case .ends: .background
+      case .ends, .readsAhead: .background
       case .activations: .statistics
       }
     }
@@ -60,6 +64,7 @@ struct SessionBacklog {
   /// A new master may have different versions of the cached sessions.
   mutating func masterChanged(at now: Int64) {
     hints = SessionHints()
+    masterChangeCount += 1
     revocationRetries.masterChanged(at: now)
   }
 

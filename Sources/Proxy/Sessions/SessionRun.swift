@@ -13,6 +13,8 @@ final class SessionRun {
     case call(ticket: UInt64)
     /// A client's command that the host answers.
     case asked(isSilent: Bool)
+    /// The read of a client's lock command.
+    case readAhead(ReadAhead)
     /// One shard's part of a step of another run, in a cluster.
     case part(ClusterPart)
   }
@@ -27,6 +29,16 @@ final class SessionRun {
     case time(Int64)
     /// The host's lock queue or console.
     case host
+  }
+
+  /// A shard that has answered the command's calls.
+  struct ShardUse {
+    /// The generation of its master.
+    let generation: UInt64
+    /// The last step that used it.
+    var step = 0
+    /// Whether its in-sync replicas have everything that those calls have seen or written.
+    var isReplicated = false
   }
 
   /// Decides the next step; nil if that happens outside the worker.
@@ -50,12 +62,21 @@ final class SessionRun {
   var loadedGeneration: UInt64?
   /// The generation of the master that had executed all its writes when it asked for replicas.
   var appliedGeneration: UInt64?
+  /// The master whose in-sync replicas have everything that its calls have seen or written. One
+  /// master replicates in order, so the round that released its last call has also confirmed it.
+  var replicatedGeneration: UInt64?
   /// The master that was sent its latest write. A command that has begun to write finishes there.
   var writtenMaster: (upstream: UpstreamID, generation: UInt64)?
   /// The reply, while it waits for the host to save this revocation.
   @Rare var unsaved: (revocation: PendingRevocation, answer: SessionReply)?
-  /// In a cluster: the shards that have answered its calls, each with its master's generation.
-  var shards: [Int: UInt64] = [:]
+  /// For a lock command, the read that was started with it.
+  @Rare var readAhead: ReadAhead?
+  /// The reply to a `SESSION.SET`, while the host releases the lock.
+  @Rare var savedReply: SessionReply?
+  /// In a cluster: the shards that have answered its calls.
+  var shards: [Int: ShardUse] = [:]
+  /// In a cluster: how many steps with calls it has begun.
+  var stepCount = 0
   /// In a cluster: one of those shards has had a failover since it answered.
   var hasLostMaster = false
   /// In a cluster: it may have missed a key, because the key's slot was half open.

@@ -13,7 +13,8 @@ extension SessionRunner {
       return .done
     }
     return switch kind {
-    case .lock, .extend, .unlock:
+    case .lock: handleLock(client, request, on: startingShard(ofLock: request))
+    case .extend, .unlock:
       hostCommands.handleLock(client, request.resolvedArguments, on: startingShard(ofLock: request))
     case .sweep where !access.maySweep(client, request.arguments): .done
     case .logoutAll where !access.mayLogOut(client, request.arguments): .done

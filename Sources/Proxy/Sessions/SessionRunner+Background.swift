@@ -69,7 +69,10 @@ extension SessionRunner {
     // An unreplicated lock could be granted twice. Revocations wait for a replica in any case.
     if work == .locks { route(client).held.setDurability(client, WritePolicy(configuration)) }
     client.hasOwnDurability = work != .locks
-    if case .activations(let linkChoice) = work { client.linkChoice = linkChoice }
+    switch work {
+    case .activations(let linkChoice), .readsAhead(let linkChoice): client.linkChoice = linkChoice
+    case .locks, .ends: break
+    }
     backlog.ownClients[work] = client.id
     return client
   }

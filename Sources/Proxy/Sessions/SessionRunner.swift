@@ -64,8 +64,13 @@ final class SessionRunner: WorkerComponent {
         return clusterCalls.confirm(run, client, position, timeoutMilliseconds: timeout)
       }
       run.appliedGeneration = run.appliedGeneration ?? route(client).view.generation
+      guard run.replicatedGeneration != route(client).view.generation else {
+        return finishConfirmation(client, position, isConfirmed: true)
+      }
       awaitReplica(client, position, timeoutMilliseconds: timeout)
     case .pause where context.drain.isActive && run.isKeyspaceScan: endScan(client, position, run)
+    // A scan that is behind its rate must not lose a tick for each batch.
+    case .pause(milliseconds: 0) where run.isKeyspaceScan: endPause(client, position, run)
     case .pause(let milliseconds):
       run.call = nil
       run.wait = .time(now + milliseconds)
@@ -95,7 +100,8 @@ final class SessionRunner: WorkerComponent {
     let chosen =
       hasLargeCalls
       ? linkAmongLargeCalls(client, position, run, call) : link ?? upstream.sessionLink(of: client)
-    guard let link = chosen, upstream.isOpen(link), client.deferred.count == 0,
+    guard let usual = chosen, upstream.isOpen(usual), client.deferred.count == 0,
+      !upstream.mayStillExecuteSessionWrites(of: client),
       upstream.maySend(upstream.effect(ofNext: call, in: run), of: client),
       upstream.checkSessionLease(for: run), backlog.reads == nil || !run.needsVersionCheck
     else {
@@ -107,7 +113,9 @@ final class SessionRunner: WorkerComponent {
       return
     }
     run.wait = .reply
-    client.sessionLink = link
+    client.sessionLink = usual
+    let link = run.isIsolated ? usual : upstream.writeLink(for: call, of: client) ?? usual
+    if call.needsConfirmation { run.replicatedGeneration = nil }
     if call.isWrite {
       upstream.noteWrite(client)
       run.origin.writtenMaster = (upstream.id, upstream.view.generation)
@@ -192,12 +200,7 @@ final class SessionRunner: WorkerComponent {
           finishRun(client, position, run, unsaved.answer)
           continue
         }
-        guard let step = run.operation?.resumed(nowMilliseconds: now) else { continue }
-        // A scan can span minutes and several failovers. Commands that wait behind it keep their
-        // deadline.
-        run.deadlineMilliseconds = nil
-        if !client.isWaitingForUpstream { context.restartDeadline(of: client) }
-        carryOut(step, client, position, run)
+        endPause(client, position, run)
       case .master:
         guard let call = run.call else { continue }
         guard now < context.deadline(of: client, position), !route(client).view.isHopeless else {
@@ -216,6 +219,15 @@ final class SessionRunner: WorkerComponent {
         }
       }
     }
+  }
+
+  private func endPause(_ client: Client, _ position: UInt64, _ run: SessionRun) {
+    guard let step = run.operation?.resumed(nowMilliseconds: now) else { return }
+    // A scan can span minutes and several failovers. Commands that wait behind it keep their
+    // deadline.
+    run.deadlineMilliseconds = nil
+    if !client.isWaitingForUpstream { context.restartDeadline(of: client) }
+    carryOut(step, client, position, run)
   }
 
   /// Restarts scans, whose cursors are invalid on a new master.
@@ -242,6 +254,10 @@ final class SessionRunner: WorkerComponent {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
+      if case .value = answer, let release = operation.lockRelease {
+        run.savedReply = answer
+        return HostCommands(context: context).finish(release, of: client, position, run)
+      }
       if !operation.pendingRevocations.isEmpty || postponed != nil,
         context.host.acknowledgesRevocations,
         let revocation = operation.pendingRevocations.last ?? postponed?.record
@@ -256,7 +272,8 @@ final class SessionRunner: WorkerComponent {
     var bytes = context.outbox.takeScratch()
     defer { context.outbox.reuseScratch(&bytes) }
     switch run.purpose {
-    case .client(let isSilent): if !isSilent { answer.write(into: &bytes, client.version) }
+    case .client(let isSilent):
+      if !isSilent { (run.savedReply ?? answer).write(into: &bytes, client.version) }
     case .end(let attempt):
       let isConfirmed = SessionOperation.isConfirmed(answer)
       if isConfirmed == true {
@@ -273,8 +290,12 @@ final class SessionRunner: WorkerComponent {
       if case .error(let text) = answer, ErrorWord(of: text) == .noMaster {
         route(client).meter.noMaster()
       }
-      if !isSilent { answer.write(into: &bytes, client.version) }
-    case .part(let part): finishPart(part, answer, on: client)
+      let reply = reply(toLock: run, answer, client.version)
+      if !isSilent { reply.write(into: &bytes, client.version) }
+    case .readAhead(let readAhead): finish(readAhead, run, answer)
+    case .part(let part):
+      part.isReplicated = run.replicatedGeneration != nil
+      finishPart(part, answer, on: client)
     case .call, .cleanup: break
     }
     if client.isInternal { bytes.removeAll(keepingCapacity: true) }

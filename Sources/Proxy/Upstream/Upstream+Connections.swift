@@ -140,6 +140,7 @@ extension Upstream {
   func mayStillExecute(_ client: Client) -> Bool {
     if client.link?.staleConnections.isEmpty == false { return true }
     if client.sessionLink?.staleConnections.isEmpty == false { return true }
+    if mayStillExecuteSessionWrites(of: client) { return true }
     return client.cluster?.lanes.contains {
       $0.client.upstream === self && mayStillExecute($0.client)
     } ?? false
@@ -240,7 +241,7 @@ extension Upstream {
   /// Closes the links of databases and protocol versions that no client still uses. Those of the
   /// configured databases stay.
   func closeIdleGroups() {
-    var used: Set<LinkGroupKey> = [home, sessionGroup]
+    var used: Set<LinkGroupKey> = [home, sessionGroup, sessionGroup.forWrites]
     for client in routedClients {
       used.formUnion([client.group, client.group.forWrites])
       if client.block == .master, let awaited = client.awaitedGroup { used.insert(awaited) }

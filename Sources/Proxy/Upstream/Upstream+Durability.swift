@@ -85,7 +85,18 @@ extension Upstream {
     limitHeld(for: client)
     let item = heldWrite(due, facts, write, Array(reply), on: link)
     (item.transaction, item.pop) = (transaction, pop)
+    if due.kind == .sessionCall, let ticket = client.sessionRuns[due.position]?.call?.earlyTicket {
+      reportEarly(item, ticket: ticket)
+    }
     hold(client, item)
+  }
+
+  /// Gives the lock table a reply that is about to be held. No client waits for it afterward.
+  private func reportEarly(_ item: HeldReply, ticket: UInt64) {
+    guard let value = item.reply.withUnsafeBytes({ RESPValue(reply: $0) }) else { return }
+    context.outbox.append(.callAnswered(ticket: ticket, value))
+    recordLatency(item.due, replyType: item.reply.first)
+    item.stopHurrying()
   }
 
   /// Describes a reply that was just removed from the link's queue.
@@ -276,6 +287,10 @@ extension Upstream {
       item.reply.withUnsafeBytes { context.answer(client, due.position, $0, count: item.count) }
     case (.write, .release):
       recordWait(item, of: client)
+      // A confirmation always needs a replica, which a write does only with `minReplicas`.
+      if due.kind == .sessionCall, item.facts.isInSyncWrite, held.minReplicas > 0 {
+        client.sessionRuns[due.position]?.replicatedGeneration = item.facts.generation
+      }
       item.reply.withUnsafeBytes { complete(client, due, $0) }
     case (.write, .expire(let fallback)):
       if item.facts.replicas != nil { meter.unreplicated() }
@@ -325,7 +340,7 @@ extension Upstream {
     let isWait =
       waited > Barrier.sliceMilliseconds
       ? item.isWait || item.facts.needsWriteLease : item.isWait && item.facts.replicas == nil
-    guard isWait else { return }
+    guard isWait, item.roundDue == nil else { return }
     // The write may have waited for this master first. A blocking command chose its own wait.
     let total =
       item.due.traffic == .pinned ? nil : context.timeWaited(by: client, item.due.position)

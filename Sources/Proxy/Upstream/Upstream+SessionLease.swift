@@ -41,6 +41,7 @@ extension Upstream {
   /// a fallback does not wait for its shard.
   private func needsSessionLease(_ run: SessionRun) -> Bool {
     if case .part(let part) = run.purpose, part.fallback != nil { return false }
+    if case .readAhead = run.origin.purpose { return true }
     guard case .client = run.origin.purpose else { return false }
     return run.origin.operation?.command.isRevocation == false && run.origin.writtenMaster == nil
   }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Sessions
 
 // A write link carries replicated writes, and a round of the `Barrier` behind them in the same
 // flush. That saves an exchange with the master, and wakes each replica once instead of twice.
@@ -16,6 +17,26 @@ extension Upstream {
       pool.writeLink = pool.group(key)?.first
     }
     return pool.writeLink.flatMap { mayCarryRound($0) ? $0 : nil }
+  }
+
+  /// Returns the write link for a session call whose reply will be held, if it can be used now.
+  ///
+  /// A client's concurrent session calls have no order among themselves, so each chooses its link.
+  /// None may overtake a plain command.
+  func writeLink(for call: RedisCall, of client: Client) -> Link? {
+    guard call.acknowledgesWrite, call.earlyTicket == nil,
+      let replicas = client.durability.replicas,
+      client.link !== client.sessionLink || client.order.outstanding == client.sessionRuns.count,
+      let link = writeLink(for: sessionGroup)
+    else { return nil }
+    (link.upcomingReplicas, client.hasUsedSessionWriteLink) = (replicas, true)
+    return link
+  }
+
+  /// Whether a stale connection of the write link may still execute this client's session calls.
+  @inline(__always) func mayStillExecuteSessionWrites(of client: Client) -> Bool {
+    client.hasUsedSessionWriteLink
+      && pool.group(sessionGroup.forWrites)?.first?.staleConnections.isEmpty == false
   }
 
   func mayCarryRound(_ link: Link) -> Bool {

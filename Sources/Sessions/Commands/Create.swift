@@ -117,7 +117,7 @@ struct SessionCreate: Procedure {
   }
 
   var learned: SessionHint? {
-    var hint = flow.epochs.hint
+    var hint = flow.epochs.hint(of: new.stored, user: isMade ? options.user : nil)
     if isClockNew { hint?.clock = clock }
     return hint
   }
@@ -136,10 +136,13 @@ struct SessionCreate: Procedure {
     isCreating = false
     guard let data else { return fetch() }
     guard options.user.isEmpty else {
+      // A session that `IFNOTREVOKED` refuses must leave no reservation.
+      let (early, late) = checksLogouts ? ([], reserving) : (reserving, [])
       return ensureEpoch(
-        of: options.user, candidate: nonce, lifeMilliseconds: lifeMilliseconds, isUrgent: false
+        of: options.user, candidate: nonce, lifeMilliseconds: lifeMilliseconds, isUrgent: false,
+        along: early
       ) { work, _ in
-        work.unlessRevoked { $0.send($0.reserving) { work, _ in work.create(data) } }
+        work.unlessRevoked { $0.send(late) { work, _ in work.create(data) } }
       }
     }
     return createAnonymous(data)
@@ -230,8 +233,11 @@ struct SessionCreate: Procedure {
     }
     let addition = options.addition(of: new.stored, absoluteMilliseconds, nonce: nonce)
     guard options.isRejecting, !mayHaveDeletedKey else {
-      return deleteImportedKey {
-        $0.addToIndex(addition.admitted, behind: activation) { work, _ in work.finish() }
+      let login = isLogin ? Login(user: options.user, isSuccess: true, nonce: nonce) : nil
+      return deleteImportedKey { work in
+        work.addToIndex(
+          addition.admitted, behind: activation, counting: login, at: made,
+          indexed: { $0.flow.outcome = $0.result }, then: { .reply($0.result) })
       }
     }
     return addToIndex(addition, behind: activation) { work, isAdmitted in

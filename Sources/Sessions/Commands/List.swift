@@ -64,6 +64,7 @@ struct SessionList: Procedure {
   private let first: Position
   private let count: Int
   private var pages = 0
+  private var mayHaveAttachedKeys = true
 
   init(_ context: SessionContext, user: [UInt8], from first: Position, count: Int) {
     flow = Flow(context)
@@ -72,7 +73,17 @@ struct SessionList: Procedure {
     self.count = count
   }
 
-  mutating func begin() -> SessionStep { list(count, from: first, after: []) }
+  /// The first page is read together with all else that does not depend on it.
+  mutating func begin() -> SessionStep {
+    guard first.index == .sessions, let page = reading(count, from: first) else {
+      return list(count, from: first, after: [])
+    }
+    return readEpochs(of: user, along: checkingAttachedKeys(of: user) + [page]) { work, replies in
+      guard let answer = replies.last.flatMap(ScriptAnswer.init) else { return .unexpected }
+      work.mayHaveAttachedKeys = replies.dropLast().contains { $0 != .integer(0) }
+      return work.list(work.count, from: work.first, after: [], page: answer)
+    }
+  }
 
   private func key(of index: Index) -> [UInt8]? {
     switch index {
@@ -82,27 +93,32 @@ struct SessionList: Procedure {
     }
   }
 
+  private func reading(_ count: Int, from start: Position) -> RedisCall? {
+    let size = bytes(min(count, Fragment.pageEntries))
+    return key(of: start.index).map {
+      RedisCall(UserScript.page, [$0], [start.score, start.skip, size], .read)
+    }
+  }
+
   private mutating func list(_ count: Int, from start: Position, after rows: [Row]) -> SessionStep {
-    guard let key = key(of: start.index) else { return .reply(.rows(cursor: "0", rows)) }
-    let size = min(count, Fragment.pageEntries)
-    let call = RedisCall(UserScript.page, [key], [start.score, start.skip, bytes(size)], .read)
-    return run(call) { work, answer in
-      let entries = Array(IndexEntry.all(in: answer[0]).prefix(size))
-      let cursor = answer[1].text.map { $0 + start.index.rawValue }
-      return work.describe(entries, in: start.index) { work, found in
-        // Expired entries do not count toward `COUNT`.
-        let left = count - found.count
-        work.pages += 1
-        guard let cursor else {
-          return work.list(left, following: start.index, after: rows + found)
-        }
-        guard left > 0, !entries.isEmpty, work.pages < Self.pagesMax,
-          let next = Position(cursor: bytes(cursor))
-        else {
-          return .reply(.rows(cursor: cursor, rows + found))
-        }
-        return work.list(left, from: next, after: rows + found)
-      }
+    guard let call = reading(count, from: start) else { return .reply(.rows(cursor: "0", rows)) }
+    return run(call) { $0.list(count, from: start, after: rows, page: $1) }
+  }
+
+  private mutating func list(
+    _ count: Int, from start: Position, after rows: [Row], page: ScriptAnswer
+  ) -> SessionStep {
+    let entries = Array(IndexEntry.all(in: page[0]).prefix(min(count, Fragment.pageEntries)))
+    let cursor = page[1].text.map { $0 + start.index.rawValue }
+    return describe(entries, in: start.index) { work, found in
+      // Expired entries do not count toward `COUNT`.
+      let left = count - found.count
+      work.pages += 1
+      guard let cursor else { return work.list(left, following: start.index, after: rows + found) }
+      guard left > 0, !entries.isEmpty, work.pages < Self.pagesMax,
+        let next = Position(cursor: bytes(cursor))
+      else { return .reply(.rows(cursor: cursor, rows + found)) }
+      return work.list(left, from: next, after: rows + found)
     }
   }
 
@@ -110,7 +126,8 @@ struct SessionList: Procedure {
   {
     let end = SessionStep.reply(.rows(cursor: "0", rows))
     switch index {
-    case .sessions: return list(count, from: Position(.attached), after: rows)
+    case .sessions:
+      return mayHaveAttachedKeys ? list(count, from: Position(.attached), after: rows) : end
     case .attached:
       return findStrandedIndex(of: user) { work, key in
         key == nil ? end : work.list(count, from: Position(.stranded), after: rows)

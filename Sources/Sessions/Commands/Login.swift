@@ -93,12 +93,22 @@ extension Procedure {
     let own = [keys.index(ofUser: login.user), keys.epoch(ofUser: login.user)]
     return readDay(along: [.command("EXISTS", movable: own)]) { work, day, replies in
       let hasKeys = replies != [.integer(0)]
-      return work.run(work.counting(login, on: day, hasKeys, wasHere: nil)) { work, answer in
-        guard answer.word == .more else { return next(&work, (day, answer)) }
-        return work.send(work.readingEarlierDays(about: login.user, before: day)) { work, replies in
-          let call = work.counting(login, on: day, hasKeys, wasHere: replies.contains(.integer(1)))
-          return work.run(call) { next(&$0, (day, $1)) }
-        }
+      return work.run(work.counting(login, on: day, hasKeys: hasKeys, wasHere: nil)) {
+        guard $1.word == .more else { return next(&$0, (day, $1)) }
+        return $0.countWithEarlierDays(login, on: day, hasKeys: hasKeys, then: next)
+      }
+    }
+  }
+
+  /// Counts a login whose first attempt returned `MORE`.
+  mutating func countWithEarlierDays(
+    _ login: Login, on day: Day, hasKeys: Bool,
+    then next: @escaping Then<(day: Day, answer: ScriptAnswer)>
+  ) -> SessionStep {
+    send(readingEarlierDays(about: login.user, before: day)) { work, replies in
+      let wasHere = replies.contains(.integer(1))
+      return work.run(work.counting(login, on: day, hasKeys: hasKeys, wasHere: wasHere)) {
+        next(&$0, (day, $1))
       }
     }
   }
@@ -111,7 +121,7 @@ extension Procedure {
     }
   }
 
-  private func counting(_ login: Login, on day: Day, _ hasKeys: Bool, wasHere: Bool?) -> RedisCall {
+  func counting(_ login: Login, on day: Day, hasKeys: Bool, wasHere: Bool?) -> RedisCall {
     let key = keys.logins(on: day.text, in: login.namespace)
     return RedisCall(
       StatisticsScript.login, [key, keys.once(login.nonce, beside: key)],

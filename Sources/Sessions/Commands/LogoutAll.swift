@@ -118,8 +118,7 @@ struct UserLogout: Procedure {
   /// Replies after one round trip if there is nothing that a failover could revive. A login writes
   /// the user's epoch first, so one in progress counts as a session.
   private mutating func changeEpochWithoutWait() -> SessionStep {
-    let indexes: [[UInt8]?] = [keys.attached(toUser: user), keys.legacyIndex(ofUser: user)]
-    let reads: [RedisCall] = indexes.compactMap { $0 }.map { RedisCall.command("EXISTS", [$0]) }
+    let reads: [RedisCall] = checkingAttachedKeys(of: user)
     // In a cluster, only an optional write is not held for the replicas.
     let calls: [RedisCall] = reads + [changingEpoch(to: nonce, from: [], .background)]
     return send(calls.map(\.optional)) { work, replies in
@@ -174,11 +173,17 @@ struct UserLogout: Procedure {
       user: user, index: keys.index(ofUser: user), reason: .logout, nonce: nonce,
       sparedEpoch: current)
     let settling = except.map { context.settling($0.stored, of: user, by: current) }
-    return readEpochs(of: nil, along: settling.map { [$0] } ?? []) { work, _ in
+    let checks = checkingAttachedKeys(of: user)
+    let calls = (settling.map { [$0] } ?? []) + checks + [Self.readingEvictions]
+    return readEpochs(of: nil, along: calls) { work, replies in
       // Only sessions of the former epoch count.
       work.flow.epochs.ofUser = former
+      let hasKeys = replies.dropLast().suffix(checks.count).contains { $0 != .integer(0) }
+      let isComplete = !hasKeys && work.left == 0 && work.formerUser == nil
       return work.end(page.filter { $0.member != work.spared }, revocation) { work, _ in
-        work.countLeft { work in
+        // The check for evictions must follow the last read of an index.
+        if isComplete { return work.finish(hasEvicted: Self.hasEvicted(replies.last)) }
+        return work.countLeft { work in
           work.detach(work.user, sparing: work.spared) { work in
             work.logOutFormerUser { $0.detachFromIndex(after: page) }
           }
@@ -243,14 +248,14 @@ struct UserLogout: Procedure {
     return flow.revoked.all.contains(where: { !IndexMember.isSession($0) })
   }
 
-  private mutating func finish() -> SessionStep {
-    checkEviction { work, hasEvicted in
-      work.confirmRevocation { work, isReplicated in
-        let isConfirmed = isReplicated && !work.mayHaveLostDeletions
-        if !isConfirmed { work.markPending() }
-        let count = work.liveLeft.addingClamped(Int64(work.flow.revoked.all.count))
-        return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
-      }
+  private mutating func finish() -> SessionStep { checkEviction { $0.finish(hasEvicted: $1) } }
+
+  private mutating func finish(hasEvicted: Bool) -> SessionStep {
+    confirmRevocation { work, isReplicated in
+      let isConfirmed = isReplicated && !work.mayHaveLostDeletions
+      if !isConfirmed { work.markPending() }
+      let count = work.liveLeft.addingClamped(Int64(work.flow.revoked.all.count))
+      return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed && !hasEvicted))
     }
   }
 

@@ -111,6 +111,8 @@ struct SessionRegenerate: Procedure {
   var target: SessionTarget? { isCommitting ? nil : followed }
   var isLogin: Bool { request.loginNonce != nil }
 
+  var learned: SessionHint? { flow.epochs.hint(of: new.stored, user: hasWon ? copy?.user : nil) }
+
   var remainder: (any SessionWork)? {
     guard !isIndexed, let copy else { return nil }
     // The copy of an anonymous session can expire by itself, unless the client knows its id.
@@ -193,20 +195,23 @@ struct SessionRegenerate: Procedure {
 
   /// A session keeps its epoch unless its user changes, so that a new id cannot undo a logout.
   private mutating func prepare(_ copy: SessionCopy) -> SessionStep {
-    guard let user = copy.user, user != copy.formerUser else { return write(copy) }
+    // A reservation needs the same cleanup as a copy.
+    if self.copy == nil, !reserving(copy).isEmpty { self.copy = copy }
+    guard let user = copy.user, user != copy.formerUser else {
+      return send(reserving(copy)) { work, _ in work.write(copy) }
+    }
     return ensureEpoch(
       of: user, candidate: request.epoch,
-      lifeMilliseconds: copy.absoluteMilliseconds - copy.nowMilliseconds, isUrgent: true
+      lifeMilliseconds: copy.absoluteMilliseconds - copy.nowMilliseconds, isUrgent: true,
+      along: reserving(copy)
     ) { work, epoch in work.write(copy.with(epoch: epoch)) }
   }
 
   private mutating func write(_ copy: SessionCopy) -> SessionStep {
     self.copy = copy
-    return send(reserving(copy)) { work, _ in
-      let claim = work.given?.nextClaim()
-      let call = copy.writing(
-        work.new.stored, work.keys, mayBeKnown: work.isCommitting, claim: claim)
-      return work.run(call) { $0.wrote(copy, $1) }
+    let claim = given?.nextClaim()
+    return run(copy.writing(new.stored, keys, mayBeKnown: isCommitting, claim: claim)) {
+      $0.wrote(copy, $1)
     }
   }
 
@@ -321,13 +326,10 @@ struct SessionRegenerate: Procedure {
     guard let addition = addition(of: copy) else {
       return send(calls) { work, _ in work.finish() }
     }
-    return addToIndex(addition.replacing, behind: calls) { work, _ in
-      work.isIndexed = true
-      guard let nonce = work.request.loginNonce else { return work.finish() }
-      return work.countLogin(Login(user: addition.user, isSuccess: true, nonce: nonce)) { work, _ in
-        work.finish()
-      }
-    }
+    let login = request.loginNonce.map { Login(user: addition.user, isSuccess: true, nonce: $0) }
+    return addToIndex(
+      addition.replacing, behind: calls, counting: login, at: copy.nowMilliseconds,
+      indexed: { $0.isIndexed = true }, then: { $0.finish() })
   }
 
   private func addition(of copy: SessionCopy) -> IndexAddition? {

@@ -9,26 +9,40 @@ extension SessionContext {
     let data = reader.next()
     if let tooBig = tooBig(data) { throw tooBig }
     var condition = WriteCondition()
-    var keepsTTL = false
+    var (keepsTTL, unlocks) = (false, false)
     var base: [UInt8]?
     while let option = try reader.option() {
       if option == "KEEPTTL" {
         keepsTTL = true
+      } else if option == "UNLOCK" {
+        unlocks = true
       } else if option == "MERGE" {
         base = try reader.value(of: option)
       } else if try !condition.read(option, &reader) {
-        throw reader.unknown("VERSION, TOKEN, KEEPTTL, MERGE")
+        throw reader.unknown("VERSION, TOKEN, KEEPTTL, MERGE, UNLOCK")
       }
     }
     guard base == nil || condition.version != nil else {
       throw reader.failure("MERGE requires VERSION")
     }
+    guard !unlocks || !condition.token.isEmpty else {
+      throw reader.failure("UNLOCK requires TOKEN")
+    }
     guard let target else { return ImmediateReply(reply: .noSession) }
     let stored = reader.stored(data, of: target.stored, configuration)
-    return SessionSet(
-      target, self, nonce: SessionSet.nonce(&random), stored,
+    let nonce =
+      unlocks
+      ? SessionSet.nonce(releasing: condition.token, of: target.id, data: data)
+      : SessionSet.nonce(&random)
+    var write = SessionSet(
+      target, self, nonce: nonce, stored,
       version: condition.requiredVersion(of: target, self, reader), token: condition.token,
       slides: !keepsTTL,
       merge: base.map { SessionMerge(base: $0, data: data, stored: stored) })
+    if unlocks {
+      let unlock = [bytes(SessionCommand.of(.unlock).name), target.id.text, condition.token]
+      write.lockRelease = LockRelease(arguments: SessionRequest.wrap(unlock, in: target.namespace))
+    }
+    return write
   }
 }

@@ -23,7 +23,8 @@ extension SessionSet {
         work.flow.epochs.global.layout == .braces
         ? .command("HGET", [key, field]) : .command("HGET", movable: [key], [field])
       // Zero is a safe lower bound: it only makes a retry more likely to be uncertain.
-      return work.send([call.optional]) { work, replies in
+      return work.readEpochsIfNeeded(of: work.flow.epochs.user, along: [call.optional]) {
+        work, replies in
         work.baseVersion = replies[0].clampedInteger ?? 0
         return work.write(heldUntil: nil)
       }
@@ -56,9 +57,14 @@ extension SessionSet {
       required?.argument ?? [], token, flag(!slides), context.slidingPercent,
       mayHaveWritten ? bytes(baseVersion ?? 0) : [],
     ]
-    if let heldUntil { arguments.append(heldUntil) }
+    if let heldUntil {
+      arguments.append(heldUntil)
+      // That lock is in another hash slot.
+      lockRelease?.isExecuted = false
+    }
+    let script = lockRelease == nil ? SessionScript.set : SessionScript.setAndUnlock
     return runWithEpochs { [arguments] in
-      RedisCall(SessionScript.set, names, $0.arguments + arguments)
+      RedisCall(script, names, $0.arguments + arguments)
     } then: {
       $0.scriptAnswered($1, hasCheckedFormerLock: heldUntil != nil)
     }
@@ -77,6 +83,7 @@ extension SessionSet {
       (mayHaveWritten, writtenVersion, baseVersion) = (false, nil, version)
       guard followed.follow(answer) else { return followed.limitError ?? .reply(.noSession) }
       required?.addRead(of: followed.stored)
+      lockRelease?.isExecuted = false
       return begin()
     case .more: return .reply(writtenVersion.map { .value(.integer($0)) } ?? .writeUncertain)
     case .conflict:

@@ -16,7 +16,8 @@ extension SessionSet {
       arguments.append(token)
     }
     if let size = data.expandedBytes { arguments.append(bytes(size)) }
-    return RedisCall(SessionScript.write, names, arguments)
+    let script = lockRelease == nil ? SessionScript.write : SessionScript.writeAndUnlock
+    return RedisCall(script, names, arguments)
   }
 
   private static let nonceFields = (0..<8).map { bytes("w\($0)") }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Crypto
 import RESP
 
 /// `SESSION.SET`. During a grace period, it applies to the session's successor.
@@ -14,6 +15,15 @@ struct SessionSet: Procedure {
   static func nonce(_ random: inout some RandomNumberGenerator) -> [UInt8] {
     let bits = UInt64.random(in: 0...UInt64.max, using: &random)
     return (0..<nonceLength).map { letters[Int(bits >> (6 * $0) & 63)] }
+  }
+
+  /// A client's retry gets the same nonce, and so the first attempt's result instead of `LOCKLOST`.
+  /// The id is a secret, which keeps the nonce from revealing anything about encrypted data.
+  static func nonce(releasing token: [UInt8], of id: SessionID, data: [UInt8]) -> [UInt8] {
+    var hash = SHA256()
+    hash.update(data: id.text + token)
+    hash.update(data: data)
+    return hash.finalize().prefix(nonceLength).map { letters[Int($0 & 63)] }
   }
 
   private static let letters = Array(
@@ -36,6 +46,8 @@ struct SessionSet: Procedure {
   var required: RequiredVersion?
   /// The token of the lock that must be held, or empty.
   let token: [UInt8]
+  /// Set by the option `UNLOCK`.
+  var lockRelease: LockRelease?
   let slides: Bool
   var merge: SessionMerge?
   var stage = Stage.script

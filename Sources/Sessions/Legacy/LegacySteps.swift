@@ -32,6 +32,12 @@ struct IndexScan: Sendable {
 // Key format 1 is read in place. Migrating it would hide it from daemons that still use that
 // format, and would turn reads into writes.
 extension Procedure {
+  /// Reads that all return 0 if the user has no attached key outside the session index.
+  func checkingAttachedKeys(of user: [UInt8]) -> [RedisCall] {
+    let indexes: [[UInt8]?] = [keys.attached(toUser: user), keys.legacyIndex(ofUser: user)]
+    return indexes.compactMap { $0 }.map { RedisCall.command("EXISTS", [$0]) }
+  }
+
   /// Finds the user's index in key format 1 if it still has attached keys although Redis uses key
   /// format 2. Such an index is left behind when Redis has no native session, because the format is
   /// detected from native sessions. Passes nil if there is none.

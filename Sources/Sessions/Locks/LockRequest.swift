@@ -14,7 +14,7 @@ enum LockRequest: Equatable {
 
   case acquire(Acquire)
   case extend(name: LockName, token: [UInt8], milliseconds: Int64)
-  case release(name: LockName, token: [UInt8])
+  case release(name: LockName, token: [UInt8], skipsWait: Bool = false)
 
   /// Parses a command whose name is `arguments[0]`. Returns nil if the session id is invalid.
   static func parse(
@@ -47,7 +47,11 @@ enum LockRequest: Equatable {
       let time = try reader.number(
         of: "ms", in: 1...configuration.ttlMillisecondsMax, unit: "milliseconds")
       request = .extend(name: name ?? LockName([]), token: token, milliseconds: time)
-    case .unlock: request = .release(name: name ?? LockName([]), token: try token(&reader))
+    case .unlock:
+      let token = try Self.token(&reader)
+      let option = try reader.option()
+      guard option ?? "NOWAIT" == "NOWAIT" else { throw reader.unknown("NOWAIT") }
+      request = .release(name: name ?? LockName([]), token: token, skipsWait: option != nil)
     case .create, .get, .set, .touch, .regenerate, .destroy, .bind, .list, .kill, .logoutAll,
       .attach, .import,
       .login, .stats, .sweep, .help:
@@ -80,7 +84,7 @@ enum LockRequest: Equatable {
       case "RENEW":
         acquire.renewalMilliseconds = try reader.number(
           of: option, in: 0...3_600_000, unit: "milliseconds")
-      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW")
+      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW, GET")
       }
     }
     return acquire

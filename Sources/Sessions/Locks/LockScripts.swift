@@ -27,6 +27,11 @@ enum LockScript {
   /// Covers the delay until the redirect's target is acquired.
   private static let marginMilliseconds = 20_000
 
+  /// Releases a lock that is known to be held. Both parameters are Lua expressions.
+  static func freeing(_ key: String, token: String) -> String {
+    "\(Fragment.allowingSet(key)) call('SET', \(key), 'freed:' .. \(token), 'PX', 20000)"
+  }
+
   /// Releases, acquires or hands over a lock atomically.
   ///
   /// `KEYS`: the lock, the marker of another waiting host, the session. `ARGV`: the token to
@@ -34,8 +39,9 @@ enum LockScript {
   /// any; its TTL in ms; the minimum fencing number; `wait` if the client keeps waiting, or `yield`
   /// if it also yields to other hosts; whether it came through an expired id.
   ///
-  /// Returns a status and whether it released a lock. `OK` adds the token, number and TTL. `NONE`
-  /// adds the holder's TTL, and 1 if it yielded. `MOVED` means that the id has expired.
+  /// Returns a status and whether it released a lock. `OK` adds the token, number and TTL, and for
+  /// a new grant the session's version. `NONE` adds the holder's TTL, and 1 if it yielded. `MOVED`
+  /// means that the id has expired.
   static let change = Script(
     movable: "lock",
     """
@@ -51,8 +57,7 @@ enum LockScript {
           and (held == token or token:sub(-1) == ':' and held:sub(1, #token) == token) then
         freed = 1
         held = false
-        \(Fragment.allowingSet("key"))
-        call('SET', key, 'freed:' .. token, 'PX', 20000)
+        \(freeing("key", token: "token"))
       end
       if secret == '' then return {'OK', freed} end
       local own = secret .. ':'
@@ -81,7 +86,7 @@ enum LockScript {
       \(Fragment.allowingSet("key"))
       call('SET', key, own .. text, 'PX', ms)
       if found[1] then call('HSET', session, 'fence', text) end
-      return {'OK', freed, own .. text, number, tonumber(ms)}
+      return {'OK', freed, own .. text, number, tonumber(ms), tonumber(found[1])}
       """)
 
   /// Extends the lock `KEYS[1]`. `ARGV`: its token, the TTL in ms. Returns 1, or 0 if it is not

@@ -8,6 +8,9 @@ extension LockTable {
     _ ticket: UInt64, _ reply: RESPValue, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {
+    if let release = unconfirmedReleases.removeValue(forKey: ticket) {
+      return finish(release, reply, now, &random)
+    }
     guard let name = tickets.removeValue(forKey: ticket), var entry = entries[name],
       let attempt = entry.attempt, attempt.ticket == ticket
     else { return }
@@ -29,7 +32,7 @@ extension LockTable {
     advance(name, now, &random)
     switch attempt.task {
     // If Redis was unreachable, the holder keeps the lock.
-    case .release(let client?, let token, _):
+    case .release(let client?, let token, _, _):
       if answer != nil, held != token { _ = removeHolder(token, of: client, now, &random) }
     case .extend(let client?, let token, let milliseconds):
       guard answer?.integer(0) == 1, entries[name]?.holder?.token != token,
@@ -37,7 +40,7 @@ extension LockTable {
       else { break }
       holder.expiryMilliseconds = attempt.beganMilliseconds + milliseconds
       record(holder, of: name)
-    case .release(nil, _, _), .extend(nil, _, _), nil: break
+    case .release(nil, _, _, _), .extend(nil, _, _), nil: break
     }
   }
 
@@ -59,7 +62,7 @@ extension LockTable {
 
   /// Removes a holder that is recorded under a session's old id, after its lock was released or
   /// extended through the new id.
-  private mutating func removeHolder(
+  mutating func removeHolder(
     _ token: [UInt8], of client: LockClient, _ now: Int64,
     _ random: inout some RandomNumberGenerator
   ) -> Holder? {
@@ -88,7 +91,7 @@ extension LockTable {
       }
       if let client { answer(client, .value(.integer(count))) }
       return
-    case .release(let client, let token, _):
+    case .release(let client, let token, _, _):
       if entry.holder?.token == token { forgetHolder(&entry) }
       if let client { answer(client, .value(.integer(count))) }
     case nil: break
@@ -100,6 +103,7 @@ extension LockTable {
       let ttl = reply.integer(3) ?? waiter.ttlMilliseconds
       grant(
         &entry, isGone ? nil : waiter, token, number,
+        sessionVersion: attempt.hops == 0 && !waiter.wantsToWait ? reply.integer(4) : nil,
         from: attempt.beganMilliseconds, until: attempt.beganMilliseconds + ttl, now)
     } else if reply.word == .moved {
       if !isGone { answer(waiter.client, EndReason.regenerated.reply) }
@@ -119,7 +123,7 @@ extension LockTable {
 
   private mutating func grant(
     _ entry: inout Entry, _ waiter: Waiter?, _ token: [UInt8], _ number: Int64,
-    from began: Int64, until expiry: Int64, _ now: Int64
+    sessionVersion: Int64?, from began: Int64, until expiry: Int64, _ now: Int64
   ) {
     fenceFloor = max(fenceFloor, number + 1)
     entry.failures = 0
@@ -144,9 +148,13 @@ extension LockTable {
       renewal: Renewal(
         ttlMilliseconds: waiter.ttlMilliseconds,
         untilMilliseconds: now + waiter.renewalMilliseconds, after: now))
-    answer(
-      waiter.client,
-      .fields([.init("token", .bulk(token)), .init("fencing", .integer(number))]))
+    var fields: [SessionReply.Field] = [
+      .init("token", .bulk(token)), .init("fencing", .integer(number)),
+    ]
+    if let sessionVersion {
+      fields.append(.init(LockOutcome.versionField, .integer(sessionVersion)))
+    }
+    answer(waiter.client, .fields(fields))
     refuseImmediate(&entry, now)
   }
 
@@ -215,7 +223,7 @@ extension LockTable {
     entry.pauseMilliseconds = now + configuration.backoffMilliseconds
     switch attempt.task {
     case .extend(let client, _, _): if let client { answer(client, .error(text)) }
-    case .release(let client, let token, let until):
+    case .release(let client, let token, let until, _):
       if let client { answer(client, .error(text)) }
       let end = max(until, entry.holder.map { $0.token == token ? $0.expiryMilliseconds : 0 } ?? 0)
       if end > now {

@@ -14,9 +14,11 @@ extension LockTable {
 
   /// Handles `SESSION.LOCK`, `SESSION.EXTEND` or `SESSION.UNLOCK`. Each gets exactly one reply, now
   /// or later.
+  ///
+  /// - Parameter isExecuted: See ``LockRelease/isExecuted``.
   package mutating func execute(
-    _ arguments: [[UInt8]], of client: LockClient, nowMilliseconds now: Int64,
-    random: inout some RandomNumberGenerator
+    _ arguments: [[UInt8]], of client: LockClient, isExecuted: Bool = false,
+    nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     if let name = arguments.first,
       String(decoding: name, as: UTF8.self).uppercased() == Self.listing
@@ -33,9 +35,11 @@ extension LockTable {
         entries[name, default: Entry()].tasks
           .append(.extend(client, token: token, milliseconds: milliseconds))
         advance(name, now, &random)
-      case .release(let name, let token):
+      case .release(let name, let token, _) where isExecuted:
+        noteRelease(of: name, token: token, by: client, now, &random)
+      case .release(let name, let token, let skipsWait):
         entries[name, default: Entry()].tasks
-          .append(.release(client, token: token, untilMilliseconds: now))
+          .append(.release(client, token: token, untilMilliseconds: now, skipsWait: skipsWait))
         advance(name, now, &random)
       }
     } catch {

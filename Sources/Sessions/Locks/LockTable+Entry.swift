@@ -58,12 +58,12 @@ extension LockTable {
     /// Without a client, it is a renewal.
     case extend(LockClient?, token: [UInt8], milliseconds: Int64)
     /// Without a client, it releases an abandoned lock, and is retried until that would expire.
-    case release(LockClient?, token: [UInt8], untilMilliseconds: Int64)
+    case release(LockClient?, token: [UInt8], untilMilliseconds: Int64, skipsWait: Bool = false)
 
     /// A client's task runs immediately, regardless of any backoff.
     var hasClient: Bool {
       switch self {
-      case .extend(let client, _, _), .release(let client, _, _): client != nil
+      case .extend(let client, _, _), .release(let client, _, _, _): client != nil
       }
     }
 
@@ -72,7 +72,7 @@ extension LockTable {
     func frees(_ holder: Holder) -> Bool {
       switch self {
       case .extend: false
-      case .release(_, let token, _): token == holder.token
+      case .release(_, let token, _, _): token == holder.token
       }
     }
   }

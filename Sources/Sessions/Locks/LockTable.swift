@@ -14,6 +14,8 @@ package struct LockTable: Sendable {
   private var index = LockIndex()
   var tickets: [UInt64: LockName] = [:]
   var ticketCount: UInt64 = 0
+  /// By the ticket of the reply that replicas have confirmed.
+  var unconfirmedReleases: [UInt64: UnconfirmedRelease] = [:]
   var waiterCount = 0
   var heldCounts: [LockOwner: Int] = [:]
   /// Greater than every fencing number granted here.
@@ -228,7 +230,7 @@ package struct LockTable: Sendable {
     switch task {
     case .extend: isFree = false
     // The same call releases the lock and grants it to the next waiter.
-    case .release(_, let token, _):
+    case .release(_, let token, _, _):
       isFree = mayGrant(entry) && (entry.holder == nil || entry.holder?.token == token)
     case nil: isFree = true
     }
@@ -240,16 +242,24 @@ package struct LockTable: Sendable {
     let isYielding = task != nil && entry.handOvers >= configuration.handOversMax
     let attempt = Attempt(
       beganMilliseconds: now, task: task, waiter: waiter, isYielding: isYielding)
-    entry.attempt = send(attempt, of: name, to: name.key)
+    entry.attempt = send(attempt, of: name, to: name.key, heldBy: entry.holder)
   }
 
   /// Sends an attempt's call for the lock's key or a redirect's target.
-  mutating func send(_ attempt: Attempt, of name: LockName, to key: [UInt8]) -> Attempt {
+  mutating func send(
+    _ attempt: Attempt, of name: LockName, to key: [UInt8], heldBy holder: Holder? = nil
+  ) -> Attempt {
     var attempt = attempt
     ticketCount += 1
     tickets[ticketCount] = name
     attempt.ticket = ticketCount
-    actions.append(.call(ticket: ticketCount, call(attempt, key, in: name.database)))
+    var call = call(attempt, key, in: name.database)
+    if let release = UnconfirmedRelease(attempt, of: name, heldBy: holder) {
+      call.earlyTicket = attempt.ticket
+      ticketCount += 1
+      unconfirmedReleases[ticketCount] = release
+    }
+    actions.append(.call(ticket: ticketCount, call))
     return attempt
   }
 
@@ -258,7 +268,7 @@ package struct LockTable: Sendable {
     switch attempt.task {
     case .extend(_, let token, let milliseconds):
       return RedisCall(LockScript.extend, [key], [token, bytes(milliseconds)])
-    case .release(_, let token, _): freed = token
+    case .release(_, let token, _, _): freed = token
     case nil: break
     }
     if let database { return RedisCall(LockScript.release, [key], [bytes(database), freed]) }

@@ -46,6 +46,7 @@ extension WorkSequence {
   mutating func writeReplyWasLost() { current.writeReplyWasLost() }
   mutating func continuesIfRevoked() -> Bool { current.continuesIfRevoked() }
   var learned: SessionHint? { current.learned }
+  var lockRelease: LockRelease? { current.lockRelease }
   var isOutdated: Bool { current.isOutdated }
   var isUndoing: Bool { current.isUndoing }
   var needsVersionCheck: Bool { current.needsVersionCheck }

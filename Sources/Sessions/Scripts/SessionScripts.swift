@@ -142,8 +142,13 @@ enum SessionScript {
   /// and the script returns the resulting version as a string. An empty state never matches.
   ///
   /// Returns 0 without writing in any other case, and if it finds its own nonce.
-  static let write = Script(
-    "write",
+  static let write = Script("write", writing(andFinally: ""))
+
+  /// ``write``, which also releases the lock if it succeeds.
+  static let writeAndUnlock = Script(
+    "write", writing(andFinally: LockScript.freeing("lock", token: "ARGV[6]")))
+
+  private static func writing(andFinally last: String) -> String {
     """
     local call, ARGV, key, lock = redis.call, ARGV, KEYS[1], KEYS[2]
     local found, size = call('HGET', key, 'version'), ARGV[lock and 7 or 6]
@@ -164,7 +169,7 @@ enum SessionScript {
       end
       if was[4] == data and was[5] == (size or false) then
         \(Fragment.recordUnchanged("nonce .. text", after: "was[6]"))
-        return text
+        \(last) return text
       end
       text = string.format('%d', version + 1)
       field, entry = string.format('w%d', (version + 1) % 8), nonce .. text
@@ -176,16 +181,26 @@ enum SessionScript {
       call('HSET', key, field, entry, 'version', text, 'data', data)
       if wasCompressed then call('HDEL', key, 'size') end
     end
-    return result
-    """)
+    \(last) return result
+    """
+  }
 
   /// Writes an existing session. A retry finds its nonce even after other writes. Returns the
   /// version, the user, the ms until the next slide, and the idle timeout.
   ///
   /// A retry passes `base`, a version from before its first attempt. If more than eight writes have
   /// followed that version, its nonce may have been overwritten, and it returns `MORE`.
-  static let set = Script(
+  static let set = Script(movable: "set", setting(andFinally: ""))
+
+  /// ``set``, which also releases the lock if it succeeds.
+  static let setAndUnlock = Script(
     movable: "set",
+    setting(
+      andFinally:
+        "if call('GET', KEYS[2]) == token then \(LockScript.freeing("KEYS[2]", token: "token")) end"
+    ))
+
+  private static func setting(andFinally last: String) -> String {
     Fragment.load + Fragment.touch + Fragment.written + """
       local nonce, data, size, expected, token, keep, percent, base, heldUntil = unpack(ARGV, 3)
       local s, refusal = load(call)
@@ -217,10 +232,12 @@ enum SessionScript {
           \(Fragment.recordUnchanged("nonce .. ':' .. version", after: "was[3]"))
         end
         if keep == '0' then touch(s, tonumber(percent), '', isSame) end
+        \(last)
         local unseen = slid == 0 and math.max(0, now - s.seen) or 0
         return {'OK', version, s.user, math.floor(s.idle * percent / 100 - unseen), tonumber(s.idle),
           slid}
-        """)
+        """
+  }
 
   /// Returns `OK` if this nonce revoked a live session. `ARGV`: the nonce, the tombstone's TTL and
   /// the event.

@@ -24,6 +24,13 @@ struct Epochs: Sendable {
     global.sentMilliseconds.map { _ in SessionHint(stored: [], globalEpoch: global) }
   }
 
+  /// Adds a new session's user, whose epoch the session's next command can then read in advance.
+  func hint(of stored: [UInt8], user: [UInt8]?) -> SessionHint? {
+    guard var hint, let user, !user.isEmpty else { return hint }
+    (hint.stored, hint.user) = (stored, user)
+    return hint
+  }
+
   func isKnown(at now: Int64) -> Bool { global.isFresh(at: now) && (user == nil || ofUser != nil) }
 
   func isSame(as other: Epochs) -> Bool { user == other.user && arguments == other.arguments }
@@ -100,6 +107,14 @@ extension Procedure {
       return next(&self)
     }
     return readEpochs(of: user) { work, _ in next(&work) }
+  }
+
+  /// Sends these calls, together with a read of the epochs unless this command already has them.
+  mutating func readEpochsIfNeeded(
+    of user: [UInt8]?, along calls: [RedisCall], then next: @escaping Then<[RESPValue]>
+  ) -> SessionStep {
+    flow.epochs.user == user && flow.epochs.isKnown(at: flow.nowMilliseconds)
+      ? send(calls, then: next) : readEpochs(of: user, along: calls, then: next)
   }
 
   /// For commands that need no epoch, so that a host with only such commands learns the key format

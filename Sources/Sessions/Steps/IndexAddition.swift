@@ -66,26 +66,55 @@ extension Procedure {
     _ addition: IndexAddition, behind others: [RedisCall] = [], then next: @escaping Then<Bool>
   ) -> SessionStep {
     guard addition.rounds < Self.pagesMax else { return .contended }
+    return run(adding(addition), behind: others) { $0.added(addition, $1, then: next) }
+  }
+
+  /// Indexes a session that cannot be refused, and counts its login in the same round trip.
+  ///
+  /// - Parameter nowMilliseconds: A recent time of Redis' clock.
+  /// - Parameter indexed: Runs once only the count can still fail.
+  mutating func addToIndex(
+    _ addition: IndexAddition, behind others: [RedisCall], counting login: Login?,
+    at nowMilliseconds: Int64, indexed: @escaping @Sendable (inout Self) -> Void,
+    then next: @escaping Next
+  ) -> SessionStep {
+    let day = Day(number: Int(max(0, nowMilliseconds) / 86_400_000))
+    let count = login.map { [counting($0, on: day, hasKeys: true, wasHere: nil).optional] } ?? []
+    // The addition is last, because the last reply decides whether the replies are held.
+    return send(count + others + [adding(addition)]) { work, replies in
+      guard let answer = replies.last.flatMap(ScriptAnswer.init) else { return .unexpected }
+      return work.added(addition, answer) { work, _ in
+        indexed(&work)
+        guard let login, ScriptAnswer(replies[0])?.word == .more else { return next(&work) }
+        return work.countWithEarlierDays(login, on: day, hasKeys: true) { work, _ in next(&work) }
+      }
+    }
+  }
+
+  private func adding(_ addition: IndexAddition) -> RedisCall {
     let (user, room) = (addition.user, addition.room(context.configuration))
     let names = [keys.index(ofUser: user), keys.epoch(ofUser: user), keys.evicting(ofUser: user)]
-    let call = RedisCall(
+    return RedisCall(
       UserScript.addToIndex, keys.outsideMigration(names),
       [
         addition.member, bytes(addition.absoluteMilliseconds), addition.former,
         addition.isReplacing ? addition.former : [], bytes(room),
         bytes(addition.mode(context.configuration)),
       ] + (addition.skipsAttached ? [flag(true)] : []), addition.effect)
-    return run(call, behind: others) { work, answer in
-      guard answer.word == .ok || answer.word == .limit, let count = answer.integer(0) else {
-        return .unexpected
-      }
-      let page = IndexPage(
-        isAdmitted: answer.word == .ok, count: count, entries: IndexEntry.all(in: answer[1]),
-        marked: Set((answer[2].elements ?? []).compactMap(\.bulk)))
-      return work.send(work.notingCrowd(of: user, count + 1)) { work, _ in
-        page.entries.isEmpty
-          ? next(&work, page.isAdmitted) : work.makeRoom(for: addition, page, then: next)
-      }
+  }
+
+  private mutating func added(
+    _ addition: IndexAddition, _ answer: ScriptAnswer, then next: @escaping Then<Bool>
+  ) -> SessionStep {
+    guard answer.word == .ok || answer.word == .limit, let count = answer.integer(0) else {
+      return .unexpected
+    }
+    let page = IndexPage(
+      isAdmitted: answer.word == .ok, count: count, entries: IndexEntry.all(in: answer[1]),
+      marked: Set((answer[2].elements ?? []).compactMap(\.bulk)))
+    return send(notingCrowd(of: addition.user, count + 1)) { work, _ in
+      page.entries.isEmpty
+        ? next(&work, page.isAdmitted) : work.makeRoom(for: addition, page, then: next)
     }
   }
 
@@ -197,14 +226,15 @@ extension Procedure {
   /// Reads the epoch of a user who logs in, and creates it if there is none.
   ///
   /// - Parameter isUrgent: Whether to create it even at `maxmemory`.
+  /// - Parameter others: Calls that need not wait for the epoch.
   mutating func ensureEpoch(
     of user: [UInt8], candidate: [UInt8], lifeMilliseconds: Int64, isUrgent: Bool,
-    then next: @escaping Then<[UInt8]>
+    along others: [RedisCall] = [], then next: @escaping Then<[UInt8]>
   ) -> SessionStep {
     let call = RedisCall(
       UserScript.epoch, [keys.epoch(ofUser: user)],
       [candidate, bytes(max(1, lifeMilliseconds)), flag(isUrgent)], .background)
-    return readEpochs(of: nil, along: [call]) { work, replies in
+    return readEpochs(of: nil, along: [call] + others) { work, replies in
       guard let stored = ScriptAnswer(replies[0])?.bytes(0) else { return .unexpected }
       let epoch = work.context.pendingEpochs.resolve(stored, of: user)
       (work.flow.epochs.user, work.flow.epochs.ofUser) = (user, epoch)

@@ -59,10 +59,14 @@ extension Procedure {
   /// Passes whether the master reports evicted keys. An evicted index looks like an empty one, so a
   /// revocation that depends on an index cannot be confirmed on such a master.
   mutating func checkEviction(then next: @escaping Then<Bool>) -> SessionStep {
-    send([.askingMasters("INFO", "stats").optional]) { work, replies in
-      let lines = (replies[0].text ?? "").split(whereSeparator: \.isNewline)
-      return next(&work, lines.contains { $0.hasPrefix("evicted_keys:") && $0 != "evicted_keys:0" })
-    }
+    send([Self.readingEvictions]) { next(&$0, Self.hasEvicted($1.first)) }
+  }
+
+  static var readingEvictions: RedisCall { RedisCall.askingMasters("INFO", "stats").optional }
+
+  static func hasEvicted(_ reply: RESPValue?) -> Bool {
+    let lines = (reply?.text ?? "").split(whereSeparator: \.isNewline)
+    return lines.contains { $0.hasPrefix("evicted_keys:") && $0 != "evicted_keys:0" }
   }
 }
 

@@ -242,8 +242,10 @@ extension Procedure {
     let revoked = Set(revoked.filter { $0.stored != nil }.map(\.member))
     let pairs = entries.flatMap { [$0.member, revoked.contains($0.member) ? [] : $0.score] }
     let names: [[UInt8]] = entries.count > 1 ? keys.outsideMigration([index]) : [index]
-    let drop = RedisCall(UserScript.drop, names, pairs, .background)
+    var drop = RedisCall(UserScript.drop, names, pairs, .background)
     let attached = entries.filter { $0.stored == nil }.map(\.member)
+    // A revoked session's entry that a failover restores is ignored like an expired one.
+    drop.needsConfirmation = !attached.isEmpty
     guard !attached.isEmpty else { return [drop] }
     let about = keys.aboutAttached(toUser: revocation.user)
     let copies =

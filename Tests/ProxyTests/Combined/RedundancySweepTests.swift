@@ -50,7 +50,7 @@ import Testing
   /// Returns the data that was lost and the apps that did not recover; nil if the host was spared.
   private func lose(_ host: Int, in scenario: Scenario, ignoresStatus: Bool = false) -> [String]? {
     let simulation = ScenarioSimulation(scenario)
-    var isLost = false
+    var (isLost, lostAt) = (false, Int64.max)
     simulation.afterLastFault = { simulation in
       simulation.advance(within: Self.detectionMilliseconds) { false }
       for _ in 0..<300 where !isLost {
@@ -60,13 +60,16 @@ import Testing
         if !isLost { (simulation.deployment as? SimulatedShards)?.spreadMasters() }
       }
       guard isLost else { return }
+      lostAt = simulation.deployment.rig.now
       simulation.perform(
         .disconnect, of: .hostLoss, on: simulation.target(of: .hostLoss, inRound: host))
     }
     simulation.runRounds()
     print("\(scenario): host \(host) was \(isLost ? "lost" : "spared")")
     let damage = simulation.run.findings.filter {
-      !$0.rule.dependsOnTiming || $0.rule == .noRecovery
+      // As in any loss of a master, the worker's job in flight can be delivered again.
+      let isInFlight = $0.text.hasPrefix("repeatedJob: 1,") && $0.time ?? 0 > lostAt
+      return !isInFlight && (!$0.rule.dependsOnTiming || $0.rule == .noRecovery)
     }
     return isLost ? simulation.problems + damage.examples.map(\.text) : nil
   }

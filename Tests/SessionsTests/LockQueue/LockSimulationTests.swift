@@ -28,7 +28,7 @@ import Testing
     coverage.expectReached(
       [
         "lock granted", "lock granted after another host", "lock not granted", "unlock answered",
-        "holder killed", "call repeated", "call lost",
+        "holder killed", "call repeated", "call lost", "released by a write", "release unconfirmed",
       ], by: "the lock simulator")
   }
 
@@ -132,16 +132,22 @@ private final class Simulation {
     // From here on somebody else may have it.
     let key = name(client.lock)
     if held[key]?.token == token { held[key] = nil }
-    send(
-      host, client,
-      "SESSION.UNLOCK \(Self.locks[client.lock]) \(String(decoding: token, as: UTF8.self))")
+    let line = "SESSION.UNLOCK \(Self.locks[client.lock]) \(String(decoding: token, as: UTF8.self))"
+    switch Int.random(in: 0..<3, using: &random) {
+    case 0: send(host, client, line + " NOWAIT")
+    case 1 where model.values[key]?.token == token:
+      model.values[key]?.token = bytes("freed:") + token
+      coverage.count("released by a write")
+      send(host, client, line, isExecuted: true)
+    default: send(host, client, line)
+    }
   }
 
-  private func send(_ host: Int, _ client: Client, _ line: String) {
+  private func send(_ host: Int, _ client: Client, _ line: String, isExecuted: Bool = false) {
     tables[host].execute(
       line.split(separator: " ").map { Array($0.utf8) },
       of: LockClient(connection: client.connection, position: 0, process: client.process),
-      nowMilliseconds: now, random: &random)
+      isExecuted: isExecuted, nowMilliseconds: now, random: &random)
     collect(host)
   }
 
@@ -172,6 +178,11 @@ private final class Simulation {
       coverage.count("call repeated")
     }
     now += Int64.random(in: 0...5, using: &random)
+    if let ticket = call.call.earlyTicket, Bool.random(using: &random) {
+      answer(Call(host: call.host, ticket: ticket, call: call.call), reply)
+      reply = Bool.random(using: &random) ? reply : .error("UNREPLICATED by 0 replicas")
+      coverage.count("release unconfirmed")
+    }
     answer(call, reply)
   }
 
@@ -273,7 +284,9 @@ private final class Simulation {
       if clients[host].values.contains(where: { $0.token == nil }) {
         problems.append("a command was never answered")
       }
-      if !tables[host].entries.isEmpty { problems.append("something is left behind") }
+      if !tables[host].entries.isEmpty || !tables[host].unconfirmedReleases.isEmpty {
+        problems.append("something is left behind")
+      }
     }
   }
 

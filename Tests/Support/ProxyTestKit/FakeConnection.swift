@@ -23,7 +23,7 @@ package final class FakeConnection {
   package var watched: [String: Int] = [:]
   package var blockedOn: String?
   /// The raw bytes of the current request, because decoding it as UTF-8 can lose data.
-  private(set) var request: [UInt8] = []
+  package private(set) var request: [UInt8] = []
   /// On a cluster node: whether `ASKING` applies, and the keys of the open transaction.
   var isAsking = false
   var transactionKeys: [[UInt8]] = []

@@ -36,6 +36,8 @@ package struct Finding: Sendable {
   package let text: String
   /// The exchange that shows the problem best.
   let exchange: AppExchange?
+  /// When that exchange ended.
+  package var time: Int64? { exchange?.answered }
 
   init(_ rule: Rule, _ text: String, _ exchange: AppExchange? = nil) {
     self.rule = rule

@@ -34,7 +34,9 @@ extension Scenario {
         }
       // Replicated writes wait for Sentinel's announcement, which hides what repointing saves.
       let hiding: [Feature] = feature == .repointing ? [.durability] : []
-      return Scenario(event, mode: mode, seed: Scenario.firstEventSeed, without: omitted + hiding)
+      // With this seed, a non-idempotent write is in flight when the host is lost.
+      let seed = Scenario.firstEventSeed + (feature == .exactlyOnce ? 1 : 0)
+      return Scenario(event, mode: mode, seed: seed, without: omitted + hiding)
     }
 
     /// The rule that the run must break. Nil if the feature only shortens a pause that is within

@@ -173,6 +173,7 @@ struct HeldReplies {
     var ofWrites = upcoming.flatMap(conditions.wantedReplicas)
     var ofConfirmations: Int?
     for item in items where item.facts.generation == generation {
+      if let due = item.roundDue, Instant(now) < due { continue }
       guard let count = conditions.wantedReplicas(for: item.facts) else { continue }
       if item.facts.purpose != .write {
         ofConfirmations = max(ofConfirmations ?? 0, count)

@@ -28,6 +28,8 @@ final class HeldReply {
   /// For `EXEC`, the transaction's commands if it can be restarted.
   var transaction: QueuedCommands?
   var pop: PopOffset?
+  /// Set if no client waits for it. It starts no round before this time.
+  private(set) var roundDue: Instant?
 
   init(
     due: DueReply, facts: ReplyFacts, command: [UInt8] = [], reply: [UInt8] = [], firstRound: UInt64
@@ -37,6 +39,14 @@ final class HeldReply {
     self.command = command
     self.reply = reply
     self.firstRound = firstRound
+  }
+
+  /// Leaves the confirmation to the rounds of other writes for a while. A round of its own would
+  /// block the write link.
+  func stopHurrying() {
+    let delay = Milliseconds(100)
+    (roundDue, isTimed) = (facts.arrived + delay, false)
+    facts.timeout += delay
   }
 
   /// One reply for each write, because errors and retries apply to single commands.

@@ -47,6 +47,9 @@ SESSION.UNLOCK <plain> <token>
 SESSION.EXTEND <plain> <token> 300000
 SESSION.SET <plain> {other} TOKEN <token>
 SESSION.LOCK <unknown>
+last = SESSION.LOCK <plain> TTL 300000 WAIT 30000 GET SLIDE 60
+SESSION.SET <plain> {data} TOKEN <last> UNLOCK
+SESSION.UNLOCK <plain> <last> NOWAIT
 SESSION.LIST ann
 SESSION.LIST ann CURSOR 0 COUNT 10
 SESSION.LIST nobody
