@@ -3,11 +3,14 @@ import RESP
 
 // The client chooses new ids here, so that it can repeat a command whose reply was lost.
 extension HoldfastClient: WebSessionStore {
+  /// How stale a device's last activity may be.
+  static let slideSeconds = "60"
+
   /// Reads a session with `SESSION.GET`. See ``WebSessionStore/load(_:address:)``.
   public func load(_ id: SessionID, address: String?) async throws -> Session {
     var words = Words("SESSION.GET", id.text, "REASON")
     words.add("IP", address)
-    words.add("SLIDE", "60")
+    words.add("SLIDE", Self.slideSeconds)
     let arguments = words.all
     return try Self.session(
       try await observed(arguments) { Self.endingProtection(try await send(arguments, true)) })

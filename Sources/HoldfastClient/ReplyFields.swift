@@ -12,7 +12,7 @@ enum ReplyFields {
   static let ended = ["count", "state"]
   static let list = ["cursor", "rows"]
   static let row = ["handle", "created", "seen", "ttl", "ip", "meta"]
-  static let lock = ["token", "fencing"]
+  static let lock = ["token", "fencing", "session"]
 }
 
 extension RESPValue {

@@ -321,6 +321,7 @@ class SessionMiddleware:
             return False
         if state.data is None or (state.lifecycle.is_unchanged(state.data) and not state.is_marked):
             return False
+        state.lifecycle.is_last_save = True
         return await self._holdfast._client.run(state.lifecycle.save(state.data, even_if_unchanged=state.is_marked))
 
     async def _discard(self, state: RequestState) -> None:

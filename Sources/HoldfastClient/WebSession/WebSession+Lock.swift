@@ -37,18 +37,25 @@ extension WebSession {
   /// Takes no lock if the id has been replaced.
   ///
   /// - Parameter willWait: Called once if the lock is not granted immediately.
+  /// - Returns: The session, if it was read together with the lock.
   func acquireLock(_ id: SessionID, wait: Duration, willWait: () async throws -> Void) async throws
+    -> Session?
   {
     var deadline = ContinuousClock.now + wait
     var outageEnd: ContinuousClock.Instant? = .now + Self.outageTime
     var slice = Duration.zero
     while true {
       do {
+        if slice == .zero, let client {
+          let grant = try await client.lockAndLoad(id, ttl: settings.lockTimeout, address: address)
+          lock = (id, grant.lock.token)
+          return grant.session
+        }
         let token = try await store.lock(id, ttl: settings.lockTimeout, wait: slice).token
         lock = (id, token)
-        return
+        return nil
       } catch HoldfastError.noSession {
-        return
+        return nil
       } catch let error as HoldfastError {
         switch error {
         case .lockBusy where .now < deadline: outageEnd = nil
@@ -71,7 +78,10 @@ extension WebSession {
     lock = nil
     do {
       // An unstructured task still runs if the request was cancelled.
-      _ = try await Task { [store] in try await store.unlock(held.id, held.token) }.value
+      try await Task { [store, client] in
+        if let client { return try await client.unlockWithoutWait(held.id, held.token) }
+        _ = try await store.unlock(held.id, held.token)
+      }.value
     } catch {
       log("The session lock could not be released and will expire instead: \(error)")
     }

@@ -11,12 +11,14 @@ extension WebSession {
     guard let givenID else { return forget(becoming: .empty) }
     var former: Session?
     do {
+      var session: Session?
       if let wait = lockWait, lock == nil, !isFinished {
-        try await acquireLock(givenID, wait: wait) {
+        session = try await acquireLock(givenID, wait: wait) {
           former = try await store.get(givenID, address: address, isTouching: false)
         }
       }
-      adopt(try await store.load(givenID, address: address), givenID)
+      if session == nil { session = try await store.load(givenID, address: address) }
+      if let session { adopt(session, givenID) }
     } catch HoldfastError.noSession(let end) {
       if end == .regenerated, let former, former.newID == nil {
         await unlock()
@@ -117,6 +119,13 @@ extension WebSession {
     var (data, version) = (values.object, stored.version)
     for _ in 0..<Self.writesMax {
       do {
+        if let token = lock?.token,
+          try await client?.setAndUnlock(stored.id, data.bytes, version: version, token: token)
+            == true
+        {
+          lock = nil
+          return
+        }
         try await store.set(
           stored.id, data.bytes, version: version, token: lock?.token, keepingTTL: false)
         return

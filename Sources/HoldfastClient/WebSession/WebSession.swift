@@ -73,6 +73,8 @@ public actor WebSession {
   private var waiters: [CheckedContinuation<Void, Never>] = []
 
   var store: any WebSessionStore { manager.store }
+  /// The store, if it is the daemon. Only there do combined commands save round trips.
+  var client: HoldfastClient? { store as? HoldfastClient }
   var settings: WebSessionSettings { manager.settings }
   var stored: Stored? { if case .live(let stored) = state { stored } else { nil } }
 

@@ -10,6 +10,7 @@ class Relay:
     def __init__(self, path, target, answers=True):
         self.path, self.target, self.answers = path, target, answers
         self.commands = []
+        self.refusal = lambda command: None  # Returns the error that replaces a SESSION command's reply.
         self.token = None  # Of the last lock that was granted.
         self.selectors = set()  # Of all SESSION commands so far. None stands for a command without SESSION.IN.
         self.listener = socket.socket(socket.AF_UNIX)
@@ -27,7 +28,10 @@ class Relay:
         if name.startswith(b"SESSION."):
             is_named = name == b"SESSION.IN"
             self.selectors.add(arguments[1].decode() if is_named else None)
-            self.commands.append(arguments[2:] if is_named else arguments)
+            command = arguments[2:] if is_named else arguments
+            self.commands.append(command)
+            return self.refusal(command)
+        return None
 
     def _accept(self):
         while True:
@@ -46,8 +50,9 @@ class Relay:
                         body = reader.read(int(header[1:]) + 2)
                         arguments.append(body[:-2])
                         raw += header + body
-                    self._record(arguments)
-                    if self.answers:
+                    if error := self._record(arguments):
+                        client.sendall(f"-{error}\r\n".encode())
+                    elif self.answers:
                         server.sendall(raw)
             with contextlib.suppress(OSError):
                 server.shutdown(socket.SHUT_RDWR)

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a driver sends to the daemon, and how it behaves when the daemon or its data is unusable."""
+import itertools
 import secrets
 
 from browser import expect
 from lab import topology
 from registry import scenario
 
-LOCK_COMMANDS = (b"SESSION.LOCK", b"SESSION.UNLOCK")
+SHORTCUTS = (b"GET", b"UNLOCK", b"NOWAIT")
 
 
 def recorded_app(site):
@@ -14,36 +15,65 @@ def recorded_app(site):
 
 
 def session_id(site, browser):
-    """Some frameworks sign or encrypt the cookie, so this takes the id from the driver's read."""
+    """Some frameworks sign or encrypt the cookie, so this takes the id from the driver's first command."""
     site.recorder.take()
     browser.copy(recorded_app(site)).user()
-    return next(command[1] for command in site.recorder.take() if command[0].upper() == b"SESSION.GET")
+    return site.recorder.take()[0][1]
 
 
-def check_page_view_cost(site, app, relay):
-    browser = site.browser(app)
+def commands_of(browser, relay, *steps):
+    """The names of the commands that one request causes, each with the option that saves a round trip."""
+    relay.take()
+    browser.do(*steps)
+    return [" ".join(word.decode().removeprefix("SESSION.") for word in (name, *rest) if word in (name, *SHORTCUTS))
+            for name, *rest in relay.take()]
 
-    def commands_of(*steps):
-        """The names of the commands that one request causes. Locking is neither a read nor a write of the data."""
-        relay.take()
-        browser.do(*steps)
-        names = [command[0].upper() for command in relay.take()]
-        return [name.decode() for name in names if name not in LOCK_COMMANDS or "locks" not in site.traits]
+
+def check_page_view_cost(site, app, relay, locks=False):
+    browser, locks = site.browser(app), locks or "locks" in site.traits
+    values = itertools.count(2)
+
+    def check(expected, what, steps):
+        # On a busy machine, the grant can come without the session.
+        for _ in range(20):
+            if (found := commands_of(browser, relay, *steps())) != [expected[0], "GET", *expected[1:]] or not locks:
+                break
+        expect(found, expected, f"the commands for {what}")
 
     if "eager" not in site.traits:
-        expect(commands_of(["get", "a"]), [], "the commands for a visitor with nothing to store")
-    expect(commands_of(["set", "a", "1"]), ["SESSION.CREATE"], "the commands for a first write")
+        expect(commands_of(browser, relay, ["get", "a"]), [], "the commands for a visitor with nothing to store")
+    expect(commands_of(browser, relay, ["set", "a", "1"]), ["CREATE"], "the commands for a first write")
     browser.do(["login", site.new_user()])
     # The first page after a login may update the framework's own bookkeeping.
     browser.do(["user"], ["get", "a"], ["get", "b"])
-    expect(commands_of(["user"], ["get", "a"], ["get", "b"]), ["SESSION.GET"], "the commands for reads")
-    expect(commands_of(["set", "a", "2"], ["set", "b", "2"]), ["SESSION.GET", "SESSION.SET"], "the commands for writes")
+    check(["LOCK GET", "UNLOCK NOWAIT"] if locks else ["GET"], "reads", lambda: [["user"], ["get", "a"], ["get", "b"]])
+    check(["LOCK GET", "SET UNLOCK"] if locks else ["GET", "SET"], "writes",
+          lambda: [["set", key, str(next(values))] for key in "ab"])
 
 
 @scenario(daemon=True)
 def a_page_view_costs_one_read_and_one_write(site):
     check_page_view_cost(site, recorded_app(site), site.recorder)
     expect(site.recorder.selectors, {None}, "the selectors of an app without a namespace")
+
+
+@scenario(daemon=True)
+def the_lock_costs_a_save_no_extra_command(site):
+    check_page_view_cost(site, site.app(url=site.recorder.path, lock=1, lock_wait=0), site.recorder, locks=True)
+
+
+@scenario(daemon=True)
+def a_daemon_without_the_shortcuts_still_locks(site):
+    browser = site.browser(site.app(url=site.recorder.path, lock=1, lock_wait=0))
+    browser.do(["set", "a", "1"], ["get", "a"])
+    try:
+        for error in "ERR too many arguments; usage: …", "ERR SESSION.X: argument 4 is not a valid option; allowed: …":
+            site.recorder.refusal = lambda command, error=error: error if set(command) & set(SHORTCUTS) else None
+            expect(commands_of(browser, site.recorder, ["append", "a", "2"]),
+                   ["LOCK GET", "LOCK", "GET", "SET UNLOCK", "SET", "UNLOCK NOWAIT", "UNLOCK"], "the commands")
+    finally:
+        site.recorder.refusal = lambda command: None
+    expect(browser.get("a"), "122", "the value")
 
 
 @scenario(daemon=True)

@@ -12,6 +12,7 @@ const { HoldfastError, hasCode, ignoreUnstorable, ignoring, isUnknownOption } = 
  * while concurrent requests may still carry it, and `outdated` after that. Undefined covers every other cause.
  * @typedef {'bound' | 'superseded' | 'outdated' | undefined} Miss
  */
+/** @typedef {{ token?: string, stored?: Stored }} Grant There is no token if the id has no session. */
 /** @typedef {import('../index').Revocation} Revocation */
 
 const SESSION_FIELDS = [
@@ -46,6 +47,12 @@ function words(options) {
   });
 }
 
+/** @type {(reply: unknown) => Stored} */
+function storedIn(reply) {
+  const { data, version, ttl, user, handle, id: newID } = fields(reply, SESSION_FIELDS);
+  return { data, version: Number(version), ttl: Number(ttl), user: user ?? undefined, handle, isReplaced: !!newID };
+}
+
 /** The SESSION.* commands. */
 class Client {
   /** @param {import('./channel').Channel} channel */
@@ -54,9 +61,7 @@ class Client {
   /** @type {(id: string, options: Options) => Promise<Stored | Miss>} */
   async get(id, options) {
     try {
-      const reply = await this.channel.send(['SESSION.GET', id, 'REASON', ...words(options)]);
-      const { data, version, ttl, user, handle, id: newID } = fields(reply, SESSION_FIELDS);
-      return { data, version: Number(version), ttl: Number(ttl), user: user ?? undefined, handle, isReplaced: !!newID };
+      return storedIn(await this.channel.send(['SESSION.GET', id, 'REASON', ...words(options)]));
     } catch (error) {
       if (!hasCode(error, 'NOSESSION', 'BINDMISMATCH')) throw error;
       if (error.code === 'BINDMISMATCH') return 'bound';
@@ -101,6 +106,21 @@ class Client {
     } catch (error) {
       return ignoring('NOSESSION')(error) ?? false;
     }
+  }
+
+  /**
+   * Like `set`. If the write has also released the lock of the option `token`, it calls `didUnlock`.
+   * @type {(id: string, data: string, options: Options, didUnlock: () => void) => Promise<boolean>}
+   */
+  async setAndUnlock(id, data, options, didUnlock) {
+    try {
+      await this.channel.send(['SESSION.SET', id, data, ...words(options), 'UNLOCK']);
+    } catch (error) {
+      if (isUnknownOption(error)) return this.set(id, data, options);
+      return hasCode(error, 'UNREPLICATED') || (ignoring('NOSESSION')(error) ?? false);
+    }
+    didUnlock();
+    return true;
   }
 
   /** @type {(id: string, options: Options) => Promise<void>} */
@@ -192,13 +212,27 @@ class Client {
     return Number(fields(reply, ['ok', 'fail']).fail);
   }
 
-  /**
-   * Returns the token, or undefined if the id has no session.
-   * @type {(id: string, options: Options, channel?: import('./channel').Channel) => Promise<string | undefined>}
-   */
+  /** @type {(id: string, options: Options, channel?: import('./channel').Channel) => Promise<Grant>} */
   async lock(id, options, channel = this.channel) {
     const reply = await channel.send(['SESSION.LOCK', id, ...words(options)]).catch(ignoring('NOSESSION'));
-    return reply && fields(reply, ['token', 'fencing']).token;
+    const { token, session } = fields(reply ?? {}, ['token', 'fencing', 'session']);
+    return { token, stored: session && storedIn(session) };
+  }
+
+  /**
+   * Like `lock`, and asks for the session with the options of `get`.
+   * @type {(id: string, options: Options, read: Options) => Promise<Grant>}
+   */
+  lockAndGet(id, options, read) {
+    return this.lock(id, { ...options, get: true, ...read })
+      .catch((error) => (isUnknownOption(error) ? this.lock(id, options) : Promise.reject(error)));
+  }
+
+  /** @type {(id: string, token: string) => Promise<void>} */
+  async unlock(id, token) {
+    const command = ['SESSION.UNLOCK', id, token];
+    await this.channel.send([...command, 'NOWAIT'])
+      .catch((error) => (isUnknownOption(error) ? this.channel.send(command) : Promise.reject(error)));
   }
 }
 

@@ -58,7 +58,7 @@ function hasCode(error, ...codes) {
  * @param {unknown} error
  */
 function isUnknownOption(error) {
-  return hasCode(error, 'ERR') && error.message.includes('is not a valid option');
+  return hasCode(error, 'ERR') && /is not a valid option|^ERR too many arguments/.test(error.message);
 }
 
 /**

@@ -10,6 +10,7 @@ const { warnOnce } = require('./warnings');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('./visit').Visit} Visit */
+/** @typedef {import('./client').Miss} Miss */
 /** @typedef {import('./client').Options} Options */
 /** @typedef {import('./client').Stored} Stored */
 
@@ -21,6 +22,14 @@ const SLIDE_SECONDS = 60;
  * @param {Visit} [visit]
  */
 const newID = (visit) => visit?.options?.genid?.(visit.request) ?? crypto.randomBytes(24).toString('base64url');
+
+/**
+ * A read without headers is a lookup, or a request through plain session(). In that case, a save follows.
+ * @type {(visit?: Visit) => Options}
+ */
+const readOptions = (visit) => ({
+  ip: visit?.ip, ...(visit?.request.headers ? { slide: SLIDE_SECONDS } : { notouch: true }),
+});
 
 /** Decides which commands a read or a save needs. Sources/Drivers/README.md specifies the behavior. */
 class Lifecycle {
@@ -45,18 +54,16 @@ class Lifecycle {
 
   /**
    * `open` belongs to an unfinished request. Passport has reported its login as saved, so the result includes it.
-   * `former` is what the request read before it waited for the lock.
+   * `former` is what the request read before it waited for the lock, and `granted` what it read with the lock.
    * @param {string} id
    * @param {Visit} [visit]
-   * @param {{ skipsBinding?: boolean, open?: Snapshot, former?: Stored | import('./client').Miss }} [how]
+   * @param {{ skipsBinding?: boolean, open?: Snapshot, former?: Stored | Miss, granted?: Stored }} [how]
    * @returns {Promise<Data | undefined>}
    */
-  async load(id, visit, { skipsBinding = false, open, former } = {}) {
-    // This is a lookup, or a request through plain session(). In that case, a save follows.
-    const isLookup = !visit?.request.headers;
-    const options = { ip: visit?.ip, ...(isLookup ? { notouch: true } : { slide: SLIDE_SECONDS }) };
+  async load(id, visit, { skipsBinding = false, open, former, granted } = {}) {
+    const options = readOptions(visit);
     const read = () => (skipsBinding ? this.#client.lookUp(id) : this.#client.get(id, options));
-    let stored = await read();
+    let stored = granted ?? await read();
     if (!stored && await this.#migration.adopt(id, (data) => this.#attributes(data, visit))) stored = await read();
     const snapshot = new Snapshot(id);
     snapshot.hasFormerData = stored === 'superseded' && typeof former === 'object' && !former.isReplaced;
@@ -75,7 +82,7 @@ class Lifecycle {
     snapshot.record(JSON.stringify(session), stored.version);
     snapshot.user = stored.user;
     const idle = this.#idle(session);
-    snapshot.needsTouch = isLookup && idle - stored.ttl / 1000 >= Math.min(SLIDE_SECONDS, idle / 10);
+    snapshot.needsTouch = !options.slide && idle - stored.ttl / 1000 >= Math.min(SLIDE_SECONDS, idle / 10);
     session.cookie = { ...session.cookie };
     // The stored expiry is outdated, because extending a session does not rewrite it.
     if (snapshot.age) session.cookie.expires = new Date(Date.now() + session.cookie.originalMaxAge);
@@ -86,9 +93,13 @@ class Lifecycle {
   /**
    * With `defersData`, only the id and the user change. The request's data is then stored in one later write, so that
    * a failure cannot leave a login without the changes that follow it, such as a "second factor pending" mark.
-   * @type {(snapshot: Snapshot, session: Data, how?: { storesEmpty?: boolean, defersData?: boolean }) => Promise<void>}
+   * With `mayUnlock`, the write may also release the request's lock.
+   * @param {Snapshot} snapshot
+   * @param {Data} session
+   * @param {{ storesEmpty?: boolean, defersData?: boolean, mayUnlock?: boolean }} [how]
+   * @returns {Promise<void>}
    */
-  async save(snapshot, session, { storesEmpty = false, defersData = false } = {}) {
+  async save(snapshot, session, { storesEmpty = false, defersData = false, mayUnlock = false } = {}) {
     if (snapshot.isRetired) return;
     const source = snapshot.predecessor ?? snapshot;
     const user = this.#userIn(session, source);
@@ -114,7 +125,7 @@ class Lifecycle {
       snapshot.isGone = !await this.#replace(source, snapshot, session, options, defersData ? source.data : session);
       if (defersData) snapshot.deferred = JSON.parse(snapshot.serialize(session));
     } else if (!defersData) {
-      await this.#write(snapshot, session);
+      await this.#write(snapshot, session, mayUnlock);
     }
   }
 
@@ -270,8 +281,8 @@ class Lifecycle {
     if (!snapshot.isGone) await this.#create(snapshot, session, {});
   }
 
-  /** @type {(snapshot: Snapshot, session: Data) => Promise<void>} */
-  async #write(snapshot, session) {
+  /** @type {(snapshot: Snapshot, session: Data, mayUnlock: boolean) => Promise<void>} */
+  async #write(snapshot, session, mayUnlock) {
     const { id, version, age, visit } = snapshot;
     const text = snapshot.serialize(session);
     if (text === snapshot.text) {
@@ -281,12 +292,13 @@ class Lifecycle {
       if (needsTouch) await this.#client.touch(id, { ip: visit?.ip }).catch(() => {});
       return;
     }
-    snapshot.isGone = !await this.#merge(snapshot, text);
+    const hasNewAge = cookieAge(session.cookie) !== age;
+    snapshot.isGone = !await this.#merge(snapshot, text, mayUnlock && !hasNewAge);
     if (snapshot.isGone && snapshot.hasFormerData) {
       this.#client.channel.log("a request's changes were not stored, because the session's id changed while it waited");
     }
     if (snapshot.isGone) return;
-    if (cookieAge(session.cookie) !== age) await this.#client.touch(id, { ip: visit?.ip, idle: this.#idle(session) });
+    if (hasNewAge) await this.#client.touch(id, { ip: visit?.ip, idle: this.#idle(session) });
     // The version stays, because Holdfast may have merged changes that this request has not seen.
     this.#saved(snapshot, text, version);
   }
@@ -294,20 +306,24 @@ class Lifecycle {
   /**
    * The daemon's merge reports no overwrite, so a change is first compared with the stored data. Returns false if the
    * session is gone.
-   * @type {(snapshot: Snapshot, text: string) => Promise<boolean>}
+   * @type {(snapshot: Snapshot, text: string, unlocks: boolean) => Promise<boolean>}
    */
-  async #merge(snapshot, text) {
+  async #merge(snapshot, text, unlocks) {
     const { id, visit } = snapshot;
     const token = visit?.lock?.token;
+    /** @type {(data: string, options: Options) => Promise<boolean>} */
+    const set = (data, options) => (unlocks && token
+      ? this.#client.setAndUnlock(id, data, { ...options, token }, () => visit.forgetLock())
+      : this.#client.set(id, data, { ...options, token }));
     let [data, version] = [text, snapshot.version];
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
-      const isWritten = await this.#client.set(id, data, { version, token }).catch(ignoring('CONFLICT'));
+      const isWritten = await set(data, { version }).catch(ignoring('CONFLICT'));
       if (isWritten !== undefined) return isWritten;
       const stored = await this.#client.lookUp(id, {}, visit?.ip);
       const isReadable = typeof stored === 'object' && parseObject(stored.data);
       if (isReadable) this.#checkOverwrite(visit, text, snapshot.text, stored.data);
       if (!isReadable || token || !visit?.expectsLock) {
-        return this.#client.set(id, text, { version: snapshot.version, merge: snapshot.text, token });
+        return set(text, { version: snapshot.version, merge: snapshot.text });
       }
       [data, version] = [merge(text, snapshot.text, stored.data), stored.version];
     }
@@ -381,4 +397,4 @@ class Lifecycle {
   }
 }
 
-module.exports = { Lifecycle };
+module.exports = { Lifecycle, readOptions };

@@ -3,6 +3,8 @@
 const { setTimeout: sleep } = require('node:timers/promises');
 const { SessionBusyError, hasCode } = require('./errors');
 
+/** @typedef {import('./client').Grant} Grant */
+/** @typedef {{ read: import('./client').Options, willWait: () => Promise<void> }} Reader */
 /** @typedef {{ reached: Promise<void>, begin: () => void }} Turn */
 /** @typedef {{ turns: Turn[], channel?: import('./channel').Channel }} Queue */
 
@@ -32,10 +34,11 @@ class Locks {
   /**
    * @param {string} id
    * @param {number | undefined} waitSeconds The default is the timeout.
-   * @param {() => Promise<void>} willWait Called once if the lock is not granted immediately.
-   * @returns {Promise<string | undefined>} The token, or undefined if the id has no session.
+   * @param {Reader} reader An immediate grant may include the session, read with the options `read`. Otherwise,
+   *   `willWait` is called once.
+   * @returns {Promise<Grant>}
    */
-  async acquire(id, waitSeconds, willWait) {
+  async acquire(id, waitSeconds, reader) {
     const queue = this.#queues.get(id) ?? { turns: [] };
     if (queue.turns.length >= TURNS_MAX) throw new SessionBusyError('LOCKBUSY too many requests wait for this session');
     const turn = /** @type {Turn} */ ({});
@@ -44,7 +47,7 @@ class Locks {
     if (queue.turns.push(turn) === 1) turn.begin();
     try {
       const wait = waitSeconds === undefined ? this.#client.channel.timeoutMilliseconds : waitSeconds * 1000;
-      return await this.#wait(id, wait, queue, turn, willWait);
+      return await this.#wait(id, wait, queue, turn, reader);
     } finally {
       queue.turns.splice(queue.turns.indexOf(turn), 1);
       queue.turns[0]?.begin();
@@ -72,13 +75,10 @@ class Locks {
    * Never fails: the channel logs the error, and the lock expires by its TTL.
    * @type {(id: string, token: string) => Promise<void>}
    */
-  async release(id, token) { await this.#client.channel.send(['SESSION.UNLOCK', id, token]).catch(() => {}); }
+  async release(id, token) { await this.#client.unlock(id, token).catch(() => {}); }
 
-  /**
-   * @type {(id: string, wait: number, queue: Queue, turn: Turn, willWait: () => Promise<void>)
-   *   => Promise<string | undefined>}
-   */
-  async #wait(id, wait, queue, turn, willWait) {
+  /** @type {(id: string, wait: number, queue: Queue, turn: Turn, reader: Reader) => Promise<Grant>} */
+  async #wait(id, wait, queue, turn, { read, willWait }) {
     // The daemon must reply before the connection times out.
     const attempt = Math.min(ATTEMPT_MILLISECONDS_MAX, 0.6 * this.#client.channel.timeoutMilliseconds);
     let deadline = performance.now() + wait;
@@ -88,7 +88,7 @@ class Locks {
     if (isWaiting) await willWait();
     for (;;) {
       try {
-        if (!isWaiting) return await this.#client.lock(id, { ttl: TTL_MILLISECONDS });
+        if (!isWaiting) return await this.#client.lockAndGet(id, { ttl: TTL_MILLISECONDS }, read);
         return await this.#attempt(id, queue, turn, Math.min(deadline, outageEnd ?? performance.now() + attempt));
       } catch (error) {
         const now = performance.now();
@@ -109,7 +109,7 @@ class Locks {
 
   /**
    * A request whose turn has not come by `end` asks anyway, which tells a busy lock from a failover.
-   * @type {(id: string, queue: Queue, turn: Turn, end: number) => Promise<string | undefined>}
+   * @type {(id: string, queue: Queue, turn: Turn, end: number) => Promise<Grant>}
    */
   async #attempt(id, queue, turn, end) {
     const left = () => Math.max(0, Math.ceil(end - performance.now()));

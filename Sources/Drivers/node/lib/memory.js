@@ -20,7 +20,7 @@ const { merge } = require('./data');
 /** @typedef {Record<string, string[] | undefined>} Options */
 
 /** @type {Record<string, number>} */
-const VALUE_COUNTS = { ANYIP: 0, REASON: 0, NOTOUCH: 0, FULL: 0, LOGIN: 0, BIND: 2, LIMIT: 2 };
+const VALUE_COUNTS = { ANYIP: 0, REASON: 0, NOTOUCH: 0, FULL: 0, LOGIN: 0, GET: 0, UNLOCK: 0, BIND: 2, LIMIT: 2 };
 const TOMBSTONE_MILLISECONDS = 60_000;
 
 /** @param {string[]} words */
@@ -162,6 +162,7 @@ class MemoryBackend {
     const base = this.#hasConflict(id, entry, options) && options.MERGE?.[0];
     entry.data = base ? merge(data, base, entry.data) : data;
     entry.version += 1;
+    if (options.UNLOCK) this.#locks.delete(id);
     return this.#apply(entry, {}).version;
   }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const { dataKeys } = require('./data');
+const { readOptions } = require('./lifecycle');
 const { Locks } = require('./locks');
 const { holdOutput } = require('./output');
 const { Snapshot } = require('./snapshot');
@@ -35,14 +36,15 @@ class Requests {
     visit.expectsLock = Boolean(locks || this.#settings.lock);
     if (!locks) return this.#reload(id, visit);
     let former;
-    const token = await this.#locks.acquire(id, waitSeconds, async () => {
-      former = await this.#client.get(id, { ip: visit.ip, notouch: true });
+    const { token, stored } = await this.#locks.acquire(id, waitSeconds, {
+      read: readOptions(visit),
+      willWait: async () => { former = await this.#client.get(id, { ip: visit.ip, notouch: true }); },
     });
     visit.lock = token ? { id, token } : undefined;
     visit.stopRenewal = visit.lock && this.#locks.keep(visit.lock);
     let session;
     try {
-      session = await this.#lifecycle.load(id, visit, { former });
+      session = await this.#lifecycle.load(id, visit, { former, granted: stored });
       const snapshot = session && Snapshot.of(session, id);
       if (snapshot?.hasFormerData) await this.unlock(visit);
       // A session that was adopted just now had no lock to take.
@@ -71,9 +73,7 @@ class Requests {
 
   /** @param {Visit} visit */
   async unlock(visit) {
-    const { lock } = visit;
-    visit.stopRenewal?.();
-    visit.lock = undefined;
+    const lock = visit.forgetLock();
     if (lock) await this.#locks.release(lock.id, lock.token);
   }
 
@@ -111,14 +111,15 @@ class Requests {
    * Stores the request's current session.
    * @param {Visit} visit
    * @param {boolean} [isIDOnly] Only completes a login, rotation or logout, if the data will be saved later.
+   * @param {boolean} [mayUnlock] The caller is about to release the lock.
    */
-  flush(visit, isIDOnly = false) {
+  flush(visit, isIDOnly = false, mayUnlock = false) {
     return visit.enqueue(async () => {
       const { request } = visit;
       // A logout replaces the session object, and the second pass stores what is left.
       for (let pass = 0; pass < 2 && request.session && visit.snapshot; pass += 1) {
         const { snapshot } = visit;
-        await this.#lifecycle.save(snapshot, request.session, { defersData: isIDOnly && visit.savesLater });
+        await this.#lifecycle.save(snapshot, request.session, { defersData: isIDOnly && visit.savesLater, mayUnlock });
         if (visit.snapshot === snapshot) return;
       }
     });
@@ -157,7 +158,7 @@ class Requests {
     try {
       // The app is reporting a failed save. Another attempt would only delay the response.
       if (visit.hasFailed && visit.response.statusCode >= 500) return;
-      if (visit.pendingCount || this.#isDirty(visit)) await this.flush(visit);
+      if (visit.pendingCount || this.#isDirty(visit)) await this.flush(visit, false, true);
       isSaved = true;
       const { snapshot } = visit;
       if (snapshot?.predecessor && !this.#isDirty(visit)) await this.#lifecycle.destroy(snapshot);

@@ -146,7 +146,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
       // Passport saves in the middle of req.login(), before the app has made its other changes.
       const defersData = snapshot.isLogin && visit.savesLater;
       try {
-        await this.#lifecycle.save(snapshot, session, { defersData });
+        await this.#lifecycle.save(snapshot, session, { defersData, mayUnlock: !defersData });
       } finally {
         if (!defersData) await this.#requests.unlock(visit);
       }

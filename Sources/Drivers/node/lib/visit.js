@@ -70,6 +70,14 @@ class Visit {
   /** @returns {string | undefined} */
   get userAgent() { return this.request.headers?.['user-agent']?.slice(0, USER_AGENT_LENGTH_MAX) || undefined; }
 
+  /** Ends the lock's renewals, and returns it. */
+  forgetLock() {
+    const { lock } = this;
+    this.stopRenewal?.();
+    this.lock = undefined;
+    return lock;
+  }
+
   /**
    * Plain `session()` does not tell a store the cookie's name, so this finds the cookie by its signed id.
    * @param {import('./snapshot').Snapshot} snapshot

@@ -131,10 +131,11 @@ final class Session
         }
         return $this->attempt(function () use ($id): ?array {
             $former = null;
-            $this->isLookup || $this->lock->acquire($id, function () use ($id, &$former): void {
+            $willWait = function () use ($id, &$former): void {
                 $former = $this->backend->get($id, $this->visitor->ip, false);
-            });
-            $record = $this->read($id);
+            };
+            $reader = $this->ignoresBinding ? null : $this->visitor;
+            $record = ($this->isLookup ? null : $this->lock->acquire($id, $reader, $willWait)) ?? $this->read($id);
             if ($record === Backend::SUPERSEDED && $former instanceof Record) {
                 [$record, $this->hasFormerData] = [$former, true];
                 $this->release();

@@ -8,6 +8,7 @@ namespace Holdfast;
 
 use Closure;
 use Holdfast\Backend\Backend;
+use Holdfast\Backend\Record;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionBusyException;
 use Holdfast\Exception\UnavailableException;
@@ -61,14 +62,18 @@ final class SessionLock
 
     /**
      * @param Closure(): mixed $willWait Called once if the lock is not granted immediately.
+     * @return ?Record The session as read for `$reader`, if it came with the lock.
      * @throws SessionBusyException if `lock_wait` has passed.
      */
-    public function acquire(#[\SensitiveParameter] string $id, #[\SensitiveParameter] Closure $willWait): void
-    {
+    public function acquire(
+        #[\SensitiveParameter] string $id,
+        ?Visitor $reader,
+        #[\SensitiveParameter] Closure $willWait,
+    ): ?Record {
         if (!$this->isEnabled || $this->holderInThisRequest($id) !== null) {
-            return;
+            return null;
         }
-        $reply = $this->request($id, $willWait);
+        $reply = $this->request($id, $reader, $willWait, $record);
         if (is_string($reply)) {
             [$this->token, $this->id] = [$reply, $id];
             $this->releaseAtShutdown();
@@ -77,6 +82,13 @@ final class SessionLock
         } elseif ($reply !== null && $reply->errorCode() !== 'UNREPLICATED') {
             $this->fail(new UnavailableException($reply->getMessage()));
         }
+        return $record;
+    }
+
+    /** Like `Backend::set()`. It may release the lock, so `release()` must follow. */
+    public function setAndRelease(#[\SensitiveParameter] string $id, string $data, ?int $version): ?int
+    {
+        return $this->backend->set($id, $data, $version, $this->token);
     }
 
     /** Asks the daemon, because the lock of a stalled request expires unnoticed. */
@@ -113,14 +125,17 @@ final class SessionLock
     /** Returns the last reply of `Backend::lock()`. */
     private function request(
         #[\SensitiveParameter] string $id,
+        ?Visitor $reader,
         #[\SensitiveParameter] Closure $willWait,
+        ?Record &$record,
     ): string|HoldfastException|null {
         // The daemon must reply before the connection times out.
         $attempt = min(self::ATTEMPT_SECONDS, $this->settings->timeout * 0.6);
         [$wait, $seconds] = [$this->limitSeconds ?? $this->waitSeconds, 0];
         [$deadline, $outageEnd] = [self::now() + $wait, self::now() + $attempt];
-        while (!is_string($reply = $this->backend->lock($id, $seconds, $this->isRenewed ? self::RENEWAL_SECONDS : 0))) {
-            $now = self::now();
+        $renewal = $this->isRenewed ? self::RENEWAL_SECONDS : 0;
+        while (!is_string($reply = $this->backend->lock($id, $seconds, $renewal, $reader, $record))) {
+            [$now, $reader] = [self::now(), null];
             $outageEnd = $reply === null ? null : $outageEnd ?? $now + $attempt;
             // A failover delays the holder too, so it does not count toward the wait.
             $deadline = $reply === null ? $deadline : $now + max($wait, self::FAILOVER_POLL_SECONDS);

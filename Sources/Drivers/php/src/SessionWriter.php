@@ -35,7 +35,7 @@ final class SessionWriter
     }
 
     /**
-     * Returns false if the session is gone.
+     * Returns false if the session is gone. A successful write may release the lock.
      *
      * @param Closure(): (Record|string) $read
      * @param bool $isLookup A lookup takes no lock, so its write wins as in an app that does not lock.
@@ -50,7 +50,7 @@ final class SessionWriter
         [$merged, $version] = [$data, $this->merges ? $this->version : null];
         for ($attempt = 0;; $attempt++) {
             try {
-                $newVersion = $this->backend->set($id, $merged, $version);
+                $newVersion = $this->lock->setAndRelease($id, $merged, $version);
                 $version === null && $newVersion > $this->version + 1 && $this->logConflict();
                 $this->version = $attempt === 0 ? max($this->version, $newVersion ?? 0) : $this->version;
                 return $newVersion !== null;

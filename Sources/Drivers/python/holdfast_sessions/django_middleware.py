@@ -81,6 +81,7 @@ class SessionMiddleware(DjangoMiddleware):
         return response
 
     def _save(self, request: HttpRequest, session: SessionStore, response: HttpResponse) -> None:
+        session._state.is_last_save = True
         if session.modified:
             session._skip_redundant_save()
         elif settings.SESSION_SAVE_EVERY_REQUEST:

@@ -68,7 +68,8 @@ def error_code(error: BaseException | None) -> str | None:
 
 def is_unknown_option(error: BaseException | None) -> bool:
     """Returns whether the daemon is too old for one of a command's options."""
-    return isinstance(error, redis.ResponseError) and "is not a valid option" in str(error)
+    return isinstance(error, redis.ResponseError) and (
+        "is not a valid option" in str(error) or str(error).startswith("too many arguments"))
 
 
 def is_unstorable(error: BaseException | None) -> bool:

@@ -54,6 +54,7 @@ class SavingInterface(SessionInterface):
         if state.lifecycle.changes_identity(data):
             flask_login_support.drop_unverified_user(data)
         refreshes = bool(session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"])
+        state.lifecycle.is_last_save = True
         state.run(state.lifecycle.save(data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id))
         return refreshes or cookie_lifetime(data) != state.loaded_cookie_lifetime
 

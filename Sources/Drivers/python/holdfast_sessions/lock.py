@@ -7,14 +7,14 @@ import contextvars
 import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import redis
 
-from .errors import error_code, logger
+from .errors import error_code, is_unknown_option, logger
 from .lock_policy import LockPolicy
-from .operation import Operation, fields, send
+from .operation import Operation, fields, send, send_preferring
 
 LOCK_MILLISECONDS = 30_000
 WAIT_MILLISECONDS = 15_000
@@ -54,14 +54,17 @@ class SessionLock:
         self._held: tuple[str, bytes] | None = None
         self._owner: object = None
 
-    def acquire(self, session_id: str, peek: Callable[[], Operation[Any]]) -> Operation[Any]:
+    def acquire(
+        self, session_id: str, peek: Callable[[], Operation[Any]], read_options: Sequence[Any],
+    ) -> Operation[tuple[Any, Any]]:
         """Does nothing if this request or one that encloses it holds the lock, or if the session does not exist.
 
-        Runs `peek` before it waits, and returns that result.
+        Returns the result of `peek`, which runs before a wait, and the reply to `SESSION.GET` with `read_options` if
+        that came with the lock. Either can be None.
         """
         self.is_wanted, wait = self._policy()
         if not self.is_wanted or self._held or self._enclosing(session_id):
-            return None
+            return None, None
         wait = self._default_wait if wait is None else wait
         deadline, peeked = time.monotonic() + wait, None
         outage_end: float | None = time.monotonic() + self._attempt_seconds
@@ -73,8 +76,9 @@ class SessionLock:
             now = time.monotonic()
             seconds = min(deadline, outage_end or now + self._attempt_seconds) - now
             try:
-                yield from self._request(session_id, max(1, int(seconds * 1000) + 1) if is_waiting else 0)
-                return peeked
+                if is_waiting:
+                    return peeked, (yield from self._request(session_id, max(1, int(seconds * 1000) + 1), ()))
+                return None, (yield from self._request(session_id, 0, ("GET", *read_options)))
             except redis.ResponseError as error:
                 now = time.monotonic()
                 if error_code(error) == "LOCKBUSY" and now < deadline:
@@ -88,14 +92,17 @@ class SessionLock:
             if not is_waiting:
                 is_waiting, peeked = True, (yield from peek())
 
-    def _request(self, session_id: str, milliseconds: int) -> Operation[None]:
-        reply = yield from send(
-            "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", milliseconds, ignore=("NOSESSION",))
-        if reply:
-            self._held, self._owner = (session_id, fields(reply)[0]), _task_or_thread()
-            _holders[session_id] = self
-            _acquired.set(tuple(map(weakref.ref, {*_held_locks(), self})))
-            self._stop_extending = self._keep_alive(self)
+    def _request(self, session_id: str, milliseconds: int, read: Sequence[Any]) -> Operation[Any]:
+        reply = yield from send_preferring(
+            read, "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", milliseconds, ignore=("NOSESSION",))
+        if not reply:
+            return None
+        token, _, *session = fields(reply)
+        self._held, self._owner = (session_id, token), _task_or_thread()
+        _holders[session_id] = self
+        _acquired.set(tuple(map(weakref.ref, {*_held_locks(), self})))
+        self._stop_extending = self._keep_alive(self)
+        return session[0] if session else None
 
     def is_held(self, session_id: str | None) -> Operation[bool]:
         """Asks the daemon, because the lock of a stalled process expires unnoticed."""
@@ -117,16 +124,36 @@ class SessionLock:
         if holder._held:
             holder._held = (session_id, holder._held[1])
 
+    def write_and_release(self, *command: Any, ignore: tuple[str, ...]) -> Operation[Any]:
+        """Sends a `SESSION.SET` that releases the lock if it can. `release` must still follow."""
+        if held := self._held:
+            try:
+                version = yield from send(*command, "TOKEN", held[1], "UNLOCK", ignore=ignore)
+            except redis.ResponseError as error:
+                # A request that has lost its lock relies on the version.
+                if error_code(error) != "LOCKLOST" and not is_unknown_option(error):
+                    raise
+            else:
+                if version is not None:
+                    self._forget()
+                return version
+        return (yield from send(*command, ignore=ignore))
+
     def release(self) -> Operation[None]:
         """Never fails: a lock that cannot be released expires."""
+        if held := self._forget():
+            try:
+                yield from send_preferring(
+                    ("NOWAIT",), "SESSION.UNLOCK", *held, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
+            except redis.RedisError as error:
+                logger.warning("Cannot release a session lock; it will expire within %d ms: %s", self._ttl, error)
+
+    def _forget(self) -> tuple[str, bytes] | None:
         held, self._held = self._held, None
         self._stop_extending()
         if held:
             _holders.pop(held[0], None)
-            try:
-                yield from send("SESSION.UNLOCK", *held, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
-            except redis.RedisError as error:
-                logger.warning("Cannot release a session lock; it will expire within %d ms: %s", self._ttl, error)
+        return held
 
     @staticmethod
     def _enclosing(session_id: str | None) -> SessionLock | None:

@@ -24,7 +24,7 @@ _FAILED_USERS_MAX = 50_000
 _DATA_BYTES_MAX = 512 << 10
 # How many values follow an option, if not one.
 _ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"ANYIP": 0, b"IFNOTREVOKED": 0, b"BIND": 2,
-          b"LIMIT": 2, b"NOWAIT": 0}
+          b"LIMIT": 2, b"NOWAIT": 0, b"GET": 0, b"UNLOCK": 0}
 
 _Options = dict[str, Any]
 
@@ -174,6 +174,8 @@ class MemoryBackend:
         if data != session.data:
             session.data, session.version = _checked(data), session.version + 1
         session.touch({})
+        if "UNLOCK" in options:
+            self._on_session_unlock(session_id, options["TOKEN"])
         return session.version
 
     def _on_session_touch(self, session_id: bytes, *arguments: bytes) -> int | None:
@@ -242,7 +244,7 @@ class MemoryBackend:
         session.lock_deadline = _now() + int(milliseconds)
         return 1
 
-    def _on_session_unlock(self, session_id: bytes, token: bytes) -> int:
+    def _on_session_unlock(self, session_id: bytes, token: bytes, *_: bytes) -> int:
         session = self._find(session_id)
         if not session or session.lock_token != token:
             return 0

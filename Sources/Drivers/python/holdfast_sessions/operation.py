@@ -45,6 +45,16 @@ def send(*arguments: Any, database: int = 0, ignore: tuple[str, ...] = ()) -> Op
         raise
 
 
+def send_preferring(options: Sequence[Any], *arguments: Any, ignore: tuple[str, ...] = ()) -> Operation[Any]:
+    """Like `send`, with additional options unless the daemon is too old for them."""
+    try:
+        return (yield from send(*arguments, *options, ignore=ignore))
+    except redis.ResponseError as error:
+        if not options or not is_unknown_option(error):
+            raise
+    return (yield from send(*arguments, ignore=ignore))
+
+
 def get_from_any_address(session_id: str, *options: Any, otherwise: Sequence[str] = ()) -> Operation[Any]:
     """Reads a session without checking its binding. An older daemon gets the options `otherwise` instead of ANYIP."""
     try:

@@ -81,13 +81,13 @@ class SessionReader(SessionState):
         """Returns the session's fields, and whether the previous store could have the session instead."""
         if self.id is None or not SESSION_ID.fullmatch(self.id):
             return None, True
-        former = None
-        if self.lock:
-            former = yield from self.lock.acquire(self.id, self._peek)
-            self.expects_lock = self.lock.is_wanted or self.options.lock
+        former = reply = None
         activity = ("NOTOUCH",) if self.is_lookup else ("SLIDE", _SLIDE_SECONDS)
+        if self.lock:
+            former, reply = yield from self.lock.acquire(self.id, self._peek, (*activity, *self.visitor.ip_arguments))
+            self.expects_lock = self.lock.is_wanted or self.options.lock
         try:
-            reply = yield from self._get("REASON", *activity)
+            reply = reply or (yield from self._get("REASON", *activity))
         except redis.ResponseError as error:
             if error_code(error) not in UNKNOWN_CODES:
                 raise

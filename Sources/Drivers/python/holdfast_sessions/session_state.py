@@ -26,6 +26,8 @@ class SessionState:
         self.lock: SessionLock | None = None
         # This is a request that should hold the lock, so without it, a save must not overwrite another change.
         self.expects_lock = False
+        # The lock is about to be released, so a write may do that too.
+        self.is_last_save = False
         self.id = self.cookie = cookie or None
         # The user in whose index the daemon keeps the session.
         self.user: str | None = None

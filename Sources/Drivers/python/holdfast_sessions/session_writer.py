@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import secrets
+from collections.abc import Callable
 from typing import Any
 
 import redis
@@ -61,9 +62,11 @@ class SessionWriter(SessionReader):
         for attempt in range(MERGES_MAX):
             # The daemon's merge reports no overwrite, so a change is first compared with the stored data.
             merges = encoded == self._base or (attempt > 0 and not self.expects_lock)
+            is_last = self.is_last_save and self._idle_seconds(data) == former_idle
+            write: Callable[..., Operation[Any]] = self.lock.write_and_release if self.lock and is_last else send
             try:
-                version = yield from send("SESSION.SET", self.id, encoded, "VERSION", self._version,
-                                          *(("MERGE", self._base) if merges else ()), ignore=("UNREPLICATED",))
+                version = yield from write("SESSION.SET", self.id, encoded, "VERSION", self._version,
+                                           *(("MERGE", self._base) if merges else ()), ignore=("UNREPLICATED",))
                 # After a merge, the version stays, because the new one has keys that `data` lacks.
                 self._version = self._version if merges else version or self._version
                 break

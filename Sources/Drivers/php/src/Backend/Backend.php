@@ -9,6 +9,7 @@ namespace Holdfast\Backend;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\UnsupportedException;
 use Holdfast\RevocationEvent;
+use Holdfast\Visitor;
 
 /**
  * Where sessions are stored. The methods correspond to the `SESSION.*` commands.
@@ -46,9 +47,10 @@ interface Backend
     /**
      * Returns the new version, or null if the session no longer exists.
      *
+     * @param ?string $token A lock that the write may release. If it does, this becomes null.
      * @throws HoldfastException with the code `CONFLICT` if the session does not have the given version.
      */
-    public function set(string $id, string $data, ?int $version): ?int;
+    public function set(string $id, string $data, ?int $version, ?string &$token = null): ?int;
 
     /**
      * Returns false if the session no longer exists. The option `DATA` increments the version.
@@ -66,8 +68,15 @@ interface Backend
      * failover that has not ended by then.
      *
      * @param int $renewalSeconds How long the lock is kept from expiring.
+     * @param ?Visitor $reader Asks for the session too. If the grant has it, `$record` is set as by `get()`.
      */
-    public function lock(string $id, float $waitSeconds, int $renewalSeconds = 0): string|HoldfastException|null;
+    public function lock(
+        string $id,
+        float $waitSeconds,
+        int $renewalSeconds = 0,
+        ?Visitor $reader = null,
+        ?Record &$record = null,
+    ): string|HoldfastException|null;
 
     /** Whether the lock has not expired or passed to another request. */
     public function isLockHeld(string $id, string $token): bool;

@@ -151,7 +151,7 @@ final class Connection
                     ? "ERR unknown command. Check that {$this->address->target} is the address of holdfastd."
                     : 'The Holdfast setting "namespace" needs a newer daemon. Upgrade holdfastd.'
             ),
-            $code === 'ERR' && str_contains($error->getMessage(), 'is not a valid option')
+            $code === 'ERR' && preg_match('/is not a valid option|^ERR too many arguments/', $error->getMessage())
                 => new UnsupportedException($error->getMessage()),
             $code === 'NOAUTH', $code === 'WRONGPASS' => new HoldfastException(
                 "$code the password for {$this->address->target} is missing or wrong. "

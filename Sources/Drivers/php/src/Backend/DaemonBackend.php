@@ -8,6 +8,7 @@ namespace Holdfast\Backend;
 
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\UnsupportedException;
+use Holdfast\Visitor;
 
 /** Stores sessions in Holdfast. */
 final class DaemonBackend implements Backend
@@ -41,7 +42,7 @@ final class DaemonBackend implements Backend
             };
         }
         // Another client may have rotated the id with a grace period, during which the reply names the new id.
-        return $reply[4] === null ? new Record($reply[0], $reply[1], $reply[2], isset($reply[5])) : self::SUPERSEDED;
+        return $reply[4] === null ? self::record($reply) : self::SUPERSEDED;
     }
 
     public function handle(#[\SensitiveParameter] string $id, ?string $ip): ?string
@@ -58,12 +59,17 @@ final class DaemonBackend implements Backend
         return is_array($reply) || $this->connection->wasRetried;
     }
 
-    public function set(#[\SensitiveParameter] string $id, string $data, ?int $version): ?int
+    public function set(#[\SensitiveParameter] string $id, string $data, ?int $version, ?string &$token = null): ?int
     {
-        $reply = $this->connection->call(
-            ['SESSION.SET', $id, $data, ...($version === null ? [] : ['VERSION', $version])],
-            ['NOSESSION', 'UNREPLICATED']
-        );
+        $command = ['SESSION.SET', $id, $data, ...($version === null ? [] : ['VERSION', $version])];
+        $expected = ['NOSESSION', 'UNREPLICATED'];
+        $reply = $token ? $this->tryCall([...$command, 'TOKEN', $token, 'UNLOCK'], [...$expected, 'LOCKLOST']) : null;
+        if (is_int($reply)) {
+            $token = null;
+        } elseif ($reply === null || $reply->errorCode() === 'LOCKLOST') {
+            // A request that has lost its lock relies on the version.
+            $reply = $this->connection->call($command, $expected);
+        }
         if ($reply instanceof HoldfastException) {
             return $reply->errorCode() === 'UNREPLICATED' ? ($version ?? 0) + 1 : null;
         }
@@ -94,14 +100,17 @@ final class DaemonBackend implements Backend
         #[\SensitiveParameter] string $id,
         float $waitSeconds,
         int $renewalSeconds = 0,
+        ?Visitor $reader = null,
+        ?Record &$record = null,
     ): string|HoldfastException|null {
         $wait = (int) ceil($waitSeconds * 1000);
-        $reply = $this->callPreferring(
-            ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'WAIT', $wait, 'SCOPE', 'CONNECTION'],
-            $renewalSeconds > 0 ? ['RENEW', 1000 * $renewalSeconds] : null,
-            [],
-            ['LOCKBUSY', 'NOSESSION', 'NOMASTER', 'UNCERTAIN', 'UNREPLICATED']
-        );
+        $command = ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'WAIT', $wait, 'SCOPE', 'CONNECTION'];
+        $renewal = $renewalSeconds > 0 ? ['RENEW', 1000 * $renewalSeconds] : null;
+        $expected = ['LOCKBUSY', 'NOSESSION', 'NOMASTER', 'UNCERTAIN', 'UNREPLICATED'];
+        $read = ['GET', 'SLIDE', self::SLIDE_SECONDS, ...self::address($reader?->ip)];
+        $reply = $reader === null ? null : $this->tryCall([...$command, ...$renewal ?? [], ...$read], $expected);
+        $reply ??= $this->callPreferring($command, $renewal, [], $expected);
+        $record = is_array($reply) && isset($reply[2]) ? self::record($reply[2]) : null;
         return is_array($reply) ? $reply[0] : match ($reply->errorCode()) {
             'LOCKBUSY' => null,
             'NOSESSION' => '',
@@ -122,7 +131,8 @@ final class DaemonBackend implements Backend
         }
         $reply = null;
         try {
-            $reply = $this->connection->call(['SESSION.UNLOCK', $id, $token], ['NOSESSION', 'UNREPLICATED']);
+            $command = ['SESSION.UNLOCK', $id, $token];
+            $reply = $this->callPreferring($command, ['NOWAIT'], [], ['NOSESSION', 'UNREPLICATED']);
         } finally {
             // The daemon would otherwise keep renewing the lock for a worker that reuses its connection.
             $reply === 1 || $this->connection->close();
@@ -216,6 +226,27 @@ final class DaemonBackend implements Backend
         } catch (UnsupportedException $error) {
             return $preferred === null ? throw $error : $this->connection->call([...$command, ...$others], $expected);
         }
+    }
+
+    /**
+     * Returns null if the daemon is too old for the command.
+     *
+     * @param list<string|int> $command
+     * @param list<string> $expected
+     */
+    private function tryCall(#[\SensitiveParameter] array $command, array $expected): mixed
+    {
+        try {
+            return $this->connection->call($command, $expected);
+        } catch (UnsupportedException) {
+            return null;
+        }
+    }
+
+    /** @param list<mixed> $reply */
+    private static function record(array $reply): Record
+    {
+        return new Record($reply[0], $reply[1], $reply[2], isset($reply[5]));
     }
 
     /** The error has no age if an earlier release replaced the id. */

@@ -10,6 +10,7 @@ use Closure;
 use Holdfast\Adoption;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionLimitException;
+use Holdfast\Visitor;
 
 /** Imitates the daemon for tests and development. It has no failover and no previous Redis store. */
 final class LocalBackend implements Backend
@@ -75,7 +76,7 @@ final class LocalBackend implements Backend
         });
     }
 
-    public function set(string $id, string $data, ?int $version): ?int
+    public function set(string $id, string $data, ?int $version, ?string &$token = null): ?int
     {
         return $this->transact(function () use ($id, $data, $version): ?int {
             $key = self::key($id);
@@ -123,8 +124,13 @@ final class LocalBackend implements Backend
         $this->transact(fn (): int => $this->revoke([self::key($id)], 'destroyed'));
     }
 
-    public function lock(string $id, float $waitSeconds, int $renewalSeconds = 0): ?string
-    {
+    public function lock(
+        string $id,
+        float $waitSeconds,
+        int $renewalSeconds = 0,
+        ?Visitor $reader = null,
+        ?Record &$record = null,
+    ): ?string {
         return $this->state->lock($id, $waitSeconds);
     }
 

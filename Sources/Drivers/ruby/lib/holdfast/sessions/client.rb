@@ -47,8 +47,7 @@ module Holdfast
 
       # Returns the session, :superseded, :bound_elsewhere or nil.
       def get(id, **options)
-        reply = call('SESSION.GET', id, reason: true, **options)
-        Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), reply[4], reply[HANDLE_INDEX])
+        stored(call('SESSION.GET', id, reason: true, **options))
       rescue Error => e
         return :bound_elsewhere if e.code == 'BINDMISMATCH'
         raise unless e.code == 'NOSESSION'
@@ -83,7 +82,7 @@ module Holdfast
         ignoring('NOSESSION') { create(data, **options, ifnotrevoked: true) ? :created : :taken } || :revoked
       end
 
-      # Returns false if the session is gone.
+      # Returns the new version, true if that is unknown, or false if the session is gone.
       def set(id, data, **options)
         ignoring('NOSESSION') { ignoring('UNREPLICATED') { call('SESSION.SET', id, data, **options) } || true } || false
       end
@@ -135,10 +134,16 @@ module Holdfast
         ['', '*'].include?(name) ? 0 : Hash[*call('SESSION.LOGIN', name, 'FAIL', ip:)].fetch('fail')
       end
 
-      # Returns the token, or nil if the id has no session. The caller logs the error of its last attempt.
-      def lock(id, wait_seconds = 0)
-        wait = (wait_seconds * 1000).ceil
-        ignoring('NOSESSION') { call('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait:, is_logged: false).first }
+      # Returns the token, or nil if the id has no session. With `read`, the options of `get`, it yields the session
+      # if the grant includes it. The caller logs the error of its last attempt.
+      def lock(id, wait_seconds = 0, read: nil)
+        options = { ttl: LOCK_TTL_MILLISECONDS, wait: (wait_seconds * 1000).ceil }
+        options.merge!(get: true, **read) if read
+        token, _, session = ignoring('NOSESSION') { call('SESSION.LOCK', id, **options, is_logged: false) }
+        yield stored(session) if session
+        token
+      rescue UnknownOptionError
+        read ? lock(id, wait_seconds) : raise
       end
 
       def log_failure(command, error) = settings.log("#{command} failed on #{settings.name}: #{error.message}")
@@ -151,13 +156,17 @@ module Holdfast
       end
 
       # Never fails: the error is logged, and the lock expires by its TTL.
-      def unlock(id, token)
-        call('SESSION.UNLOCK', id, token)
+      def unlock(id, token, nowait: true)
+        call('SESSION.UNLOCK', id, token, nowait:)
+      rescue UnknownOptionError
+        unlock(id, token, nowait: nil) if nowait
       rescue Error
         nil
       end
 
       private
+
+      def stored(reply) = Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), reply[4], reply[HANDLE_INDEX])
 
       def labeled_selector = [settings.selector, *(settings.known_label if settings.namespace.adopts?)].join(',')
 

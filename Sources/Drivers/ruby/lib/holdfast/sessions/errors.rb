@@ -14,7 +14,7 @@ module Holdfast
           Error.new('ERR the server has no session commands; connect to holdfastd instead of Redis')
         when /\ANOAUTH/, /\AERR Protocol error.* before AUTH/
           Error.new('NOAUTH Holdfast requires a password; set the password option')
-        when /\AERR .*is not a valid option/ then UnknownOptionError.new(reply)
+        when /\AERR (.*is not a valid option|too many arguments)/ then UnknownOptionError.new(reply)
         when /\ASESSIONLIMIT/ then SessionLimitError.new(reply)
         when /\ALOCK(BUSY|LOST)/ then SessionBusyError.new(reply)
         else (OUTAGE_CODES.include?(reply[/\A\w+/]) ? UnavailableError : Error).new(reply)

@@ -8,7 +8,7 @@ module Holdfast
     # The memory:// backend: the session commands that this gem sends, within one process.
     class MemoryBackend
       VALUE_COUNTS = { 'REASON' => 0, 'NOTOUCH' => 0, 'ANYIP' => 0, 'FULL' => 0, 'LOGIN' => 0,
-                       'BIND' => 2, 'LIMIT' => 2 }.freeze
+                       'GET' => 0, 'UNLOCK' => 0, 'BIND' => 2, 'LIMIT' => 2 }.freeze
       TOMBSTONE_MILLISECONDS = 60_000
       QUEUED_EVENTS_MAX = 10_000
 
@@ -141,6 +141,7 @@ module Holdfast
       def set(id, data, options)
         entry = find(id)
         entry.data = conflict?(id, entry, options) ? Payload.merge(data, options[:merge], entry.data) : data
+        unlock(id, options[:token]) if options[:unlock]
         apply(entry, {}).version += 1
       end
 

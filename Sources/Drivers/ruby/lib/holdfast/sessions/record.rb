@@ -54,10 +54,13 @@ module Holdfast
       def load(cookie_id, ip:, lock:)
         @forbids_overwrites = lock.forbids_overwrites?
         former = nil
+        read = { ip:, slide: SLIDE_SECONDS }
         if lock.locks?
-          @lock = Lock.acquire(@client, cookie_id, lock.wait) { former = @client.get(cookie_id, ip:, notouch: true) }
+          @lock = Lock.acquire(@client, cookie_id, lock.wait, **read) do
+            former = @client.get(cookie_id, ip:, notouch: true)
+          end
         end
-        stored = @client.get(cookie_id, ip:, slide: SLIDE_SECONDS)
+        stored = @lock&.session || @client.get(cookie_id, **read)
         # The request continues with what it read before another one changed the id.
         @has_former_data = stored == :superseded && former.is_a?(Client::Stored) && !former.id
         stored = former if @has_former_data
@@ -74,9 +77,10 @@ module Holdfast
         saved(text, 1)
       end
 
-      # The version stays, because Holdfast may have merged changes that this request has not seen.
+      # Releases the lock if it succeeds. The version stays, because Holdfast may have merged changes that this request
+      # has not seen.
       def write(text, ip:)
-        return saved(text, @version) if merge(text, ip)
+        return saved(text, @version).tap { unlock } if merge(text, ip)
 
         if @has_former_data
           @client.settings.log("a request's changes were not stored, because the session's id changed while it waited")
@@ -131,22 +135,22 @@ module Holdfast
         version = @version
         data = text
         HoldfastSession::MERGES_MAX.times do
-          return @client.set(id, data, version:, token: @lock&.token)
+          return set(data, version:)
         rescue Error => e
           raise unless e.code == 'CONFLICT'
 
           stored = @client.look_up(id, ip:)
           is_readable = stored.is_a?(Client::Stored) && Payload.parse(stored.data)
           check_overwrite(text, stored) if is_readable
-          unless is_readable && lacks_lock?
-            return @client.set(id, text, version: @version, merge: @text, token: @lock&.token)
-          end
+          return set(text, version: @version, merge: @text) unless is_readable && lacks_lock?
 
           version = stored.version
           data = Payload.merge(text, @text, stored.data)
         end
         raise SessionBusyError, 'LOCKBUSY too many requests are writing this session'
       end
+
+      def set(data, **options) = @lock ? @lock.write(id, data, **options) : @client.set(id, data, **options)
 
       def lacks_lock? = @forbids_overwrites && !@lock
 

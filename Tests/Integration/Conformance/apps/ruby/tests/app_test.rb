@@ -263,7 +263,7 @@ class RackAppTest < Minitest::Test
     reader = nil
     events = Queue.new
     pause = lambda do |command, send|
-      if command.first == 'SESSION.GET'
+      if command.first == 'SESSION.LOCK'
         events << :reading
         wait_until { request[:has_responded] && request.stop? }
       end
