@@ -11,13 +11,15 @@ from .events import GUARDED_EVENTS, ROUTINE_EVENTS
 from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
 from .host_loss import CLUSTER_HOST_LOSS, SENTINEL_HOST_LOSS
+from .page_cost import PAGE_COST
 from .section import Results, paragraph, progress
 from .throughput import CPU
 
 SECTIONS = {"events": ROUTINE_EVENTS, "guarded-events": GUARDED_EVENTS,
             "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS,
             "failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
-            "delay": DELAY, "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER, "footprint": FOOTPRINT}
+            "delay": DELAY, "pages": PAGE_COST, "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER,
+            "footprint": FOOTPRINT}
 
 
 def save(directory: Path, name: str, results: Results) -> None:
