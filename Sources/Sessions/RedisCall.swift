@@ -36,8 +36,7 @@ public struct RedisCall: Sendable, Equatable {
   public internal(set) var acknowledgesWrite: Bool
   /// Whether the session command continues if this call fails.
   private(set) var isOptional = false
-  /// Whether a ``SessionStep/confirm(timeoutMilliseconds:)`` must cover it. An optional call needs
-  /// no cover, because the command would also continue without it.
+  /// Whether a ``SessionStep/confirm(timeoutMilliseconds:)`` must cover it.
   package internal(set) var needsConfirmation = true
   /// Set for a call of the lock table whose result is needed before replicas have it. If its reply
   /// is held, it is also reported immediately, under this ticket.
@@ -209,7 +208,14 @@ public struct RedisCall: Sendable, Equatable {
   /// A copy whose failure does not end the session command.
   var optional: RedisCall {
     var call = self
-    (call.isOptional, call.needsConfirmation) = (true, false)
+    (call.isOptional, call.needsConfirmation) = (true, isWrite)
+    return call
+  }
+
+  /// An optional call that a failover may lose without harm, as one for statistics.
+  var upkeep: RedisCall {
+    var call = optional
+    call.needsConfirmation = false
     return call
   }
 

@@ -202,7 +202,7 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// same socket write. ``activating(_:_:)`` batches these for many commands.
   package var activation: Activation? { work.activation }
 
-  /// What the lock table must learn before the reply, unless that is an error.
+  /// The lock to release after a successful write.
   package var lockRelease: LockRelease? { work.lockRelease }
 
   /// Cleanup to run after the reply, which does not depend on it.

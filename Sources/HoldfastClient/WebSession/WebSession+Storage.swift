@@ -131,6 +131,8 @@ extension WebSession {
         return
       } catch HoldfastError.conflict, HoldfastError.connectionLost {}
       let current = try await store.load(stored.id, address: address)
+      // A write whose reply was lost may have succeeded, and released the lock.
+      if current.data == data.bytes { return }
       guard let theirs = current.data.isEmpty ? JSONObject() : JSONObject(current.data) else {
         throw HoldfastError.conflict(version: current.version)
       }

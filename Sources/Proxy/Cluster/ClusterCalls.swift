@@ -228,7 +228,8 @@ final class ClusterCalls: WorkerComponent {
       let part = ClusterPart(request, index: index, .shard(shard), payload)
       part.fallback = Self.confirmation(false)
       let isSameMaster = cluster.upstream(shard).view.generation == use.generation
-      let isKnown = !isSameMaster || use.isReplicated
+      // The parts of one step can use different connections, so one's round does not cover another.
+      let isKnown = !isSameMaster || use.replicatedStep > run.unconfirmedSteps[shard] ?? 0
       cluster.submit(part, of: client, reply: isKnown ? Self.confirmation(isSameMaster) : nil)
     }
   }
@@ -255,20 +256,19 @@ extension SessionRun {
 
   /// Records that a shard has answered one of the command's calls.
   func noteShard(_ upstream: Upstream, for part: ClusterPart) {
-    guard case .call(let call) = part.payload, part.fallback == nil,
-      shards[upstream.id.index]?.generation != Self.lostGeneration
-    else { return }
+    guard case .call(let call) = part.payload else { return }
+    let shard = upstream.id.index
+    if part.fallback != nil, call.needsConfirmation { unconfirmedSteps[shard] = stepCount }
+    guard part.fallback == nil, shards[shard]?.generation != Self.lostGeneration else { return }
     if part.readsGlobalEpoch {
       // A session that does not match this epoch gets no tombstone, so only the epoch revokes it.
       // A regeneration reads the epoch for a live session.
       let isRegeneration = operation?.command.kind == SessionCommand.Kind.regenerate
       guard call.needsCurrentEpoch, !isRegeneration else { return }
     }
-    // The parts of one step can use different connections, so one's round does not cover another.
-    let hasUncovered = shards[upstream.id.index].map { $0.step == stepCount && !$0.isReplicated }
-    shards[upstream.id.index] = ShardUse(
-      generation: upstream.view.generation, step: stepCount,
-      isReplicated: part.isReplicated && hasUncovered != true)
+    if !part.isReplicated { unconfirmedSteps[shard] = stepCount }
+    shards[shard] = ShardUse(
+      generation: upstream.view.generation, replicatedStep: part.isReplicated ? stepCount : 0)
   }
 
   /// Restarts the command if it has used a shard whose master was replaced. If it cannot restart,

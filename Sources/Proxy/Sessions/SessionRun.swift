@@ -35,10 +35,8 @@ final class SessionRun {
   struct ShardUse {
     /// The generation of its master.
     let generation: UInt64
-    /// The last step that used it.
-    var step = 0
-    /// Whether its in-sync replicas have everything that those calls have seen or written.
-    var isReplicated = false
+    /// The last step with a call that its in-sync replicas have confirmed, or 0.
+    var replicatedStep = 0
   }
 
   /// Decides the next step; nil if that happens outside the worker.
@@ -77,6 +75,8 @@ final class SessionRun {
   var shards: [Int: ShardUse] = [:]
   /// In a cluster: how many steps with calls it has begun.
   var stepCount = 0
+  /// In a cluster: for each shard, the last step with a call that was not confirmed.
+  var unconfirmedSteps: [Int: Int] = [:]
   /// In a cluster: one of those shards has had a failover since it answered.
   var hasLostMaster = false
   /// In a cluster: it may have missed a key, because the key's slot was half open.

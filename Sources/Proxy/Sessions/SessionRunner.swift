@@ -69,7 +69,7 @@ final class SessionRunner: WorkerComponent {
       }
       awaitReplica(client, position, timeoutMilliseconds: timeout)
     case .pause where context.drain.isActive && run.isKeyspaceScan: endScan(client, position, run)
-    // A scan that is behind its rate must not lose a tick for each batch.
+    // A pause of zero would otherwise last until the next tick.
     case .pause(milliseconds: 0) where run.isKeyspaceScan: endPause(client, position, run)
     case .pause(let milliseconds):
       run.call = nil
@@ -254,7 +254,9 @@ final class SessionRunner: WorkerComponent {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
-      if case .value = answer, let release = operation.lockRelease {
+      if case .value = answer, var release = operation.lockRelease {
+        // A release must be as durable as the grant, which ignores the connection's setting.
+        if client.hasOwnDurability { release.isExecuted = false }
         run.savedReply = answer
         return HostCommands(context: context).finish(release, of: client, position, run)
       }

@@ -96,7 +96,7 @@ extension Upstream {
     guard let value = item.reply.withUnsafeBytes({ RESPValue(reply: $0) }) else { return }
     context.outbox.append(.callAnswered(ticket: ticket, value))
     recordLatency(item.due, replyType: item.reply.first)
-    item.stopHurrying()
+    item.deferRound()
   }
 
   /// Describes a reply that was just removed from the link's queue.
@@ -287,7 +287,7 @@ extension Upstream {
       item.reply.withUnsafeBytes { context.answer(client, due.position, $0, count: item.count) }
     case (.write, .release):
       recordWait(item, of: client)
-      // A confirmation always needs a replica, which a write does only with `minReplicas`.
+      // A confirmation always needs a replica. A write needs one only if `minReplicas` is above 0.
       if due.kind == .sessionCall, item.facts.isInSyncWrite, held.minReplicas > 0 {
         client.sessionRuns[due.position]?.replicatedGeneration = item.facts.generation
       }

@@ -73,7 +73,7 @@ struct SessionList: Procedure {
     self.count = count
   }
 
-  /// The first page is read together with all else that does not depend on it.
+  /// Reads the first page together with the epochs and the checks for attached keys.
   mutating func begin() -> SessionStep {
     guard first.index == .sessions, let page = reading(count, from: first) else {
       return list(count, from: first, after: [])

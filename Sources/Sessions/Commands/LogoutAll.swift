@@ -127,7 +127,8 @@ struct UserLogout: Procedure {
       }
       let hasKeys: Bool = replies.dropLast().contains { $0 != .integer(0) }
       guard !hasKeys, work.recordEpoch(answer).former.isEmpty, answer.integer(3) == 0 else {
-        return work.changedEpoch(answer)
+        // A cluster asks only the shards of required calls about evictions.
+        return work.changedEpoch(answer, checksEvictionsEarly: !work.keys.isCluster)
       }
       return .reply(Confirmation.reply(count: 0, isConfirmed: true))
     }
@@ -164,7 +165,9 @@ struct UserLogout: Procedure {
     return epoch
   }
 
-  private mutating func changedEpoch(_ answer: ScriptAnswer) -> SessionStep {
+  private mutating func changedEpoch(_ answer: ScriptAnswer, checksEvictionsEarly: Bool = true)
+    -> SessionStep
+  {
     let epoch: PendingRevocation.Epoch = recordEpoch(answer)
     let (former, current) = (epoch.former, epoch.current)
     let page = IndexEntry.all(in: answer[2]).filter { $0.member != except?.member }
@@ -179,7 +182,7 @@ struct UserLogout: Procedure {
       // Only sessions of the former epoch count.
       work.flow.epochs.ofUser = former
       let hasKeys = replies.dropLast().suffix(checks.count).contains { $0 != .integer(0) }
-      let isComplete = !hasKeys && work.left == 0 && work.formerUser == nil
+      let isComplete = checksEvictionsEarly && !hasKeys && work.left == 0 && work.formerUser == nil
       return work.end(page.filter { $0.member != work.spared }, revocation) { work, _ in
         // The check for evictions must follow the last read of an index.
         if isComplete { return work.finish(hasEvicted: Self.hasEvicted(replies.last)) }

@@ -76,6 +76,8 @@ extension SessionSet {
     switch answer.word {
     case .ok:
       learn(answer)
+      // The reply to a retry does not say whether the first attempt could release the lock.
+      if answer.integer(3) == nil { lockRelease?.isExecuted = false }
       return reply(.value(answer[0]), after: activating(followed.stored, after: answer))
     case .none: return .reply(.noSession)
     case .moved:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// The lock table's answer to a command, as far as a read that ran at the same time depends on it.
+/// The lock table's answer to a command and, for a grant, the session's version at that moment.
 package struct LockOutcome: Sendable {
   /// The last field of a grant, which is not for the client: the session's version at the grant.
   static let versionField = "sessionVersion"

@@ -12,7 +12,7 @@ extension LockTable {
     let attemptTicket: UInt64
 
     /// Returns nil if the attempt must wait for replicas, as one that also grants the lock must.
-    /// Requiring a known holder bounds these releases by the grants.
+    /// The holder must be known, so that at most one release is pending per granted lock.
     init?(_ attempt: Attempt, of name: LockName, heldBy holder: Holder?) {
       guard case .release(_, let token, _, skipsWait: true) = attempt.task, attempt.waiter == nil,
         let holder, holder.token == token

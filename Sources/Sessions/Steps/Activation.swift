@@ -34,7 +34,7 @@ extension SessionContext {
   func prolonging(_ stored: [UInt8], at now: Int64, until expiry: Int64) -> RedisCall {
     let arguments = [bytes(now), bytes(expiry), stored]
     let names = activationKeys(Namespace(ofSession: stored))
-    return RedisCall(StatisticsScript.prolong, names, arguments, .background).optional
+    return RedisCall(StatisticsScript.prolong, names, arguments, .background).upkeep
   }
 
   fileprivate func activating(_ activations: [Activation], in namespace: Namespace) -> RedisCall {
@@ -42,7 +42,7 @@ extension SessionContext {
     let entries = latestFirst.flatMap { [bytes($0.expiryMilliseconds), $0.stored] }
     let now = bytes(activations.first?.nowMilliseconds ?? 0)
     let names = activationKeys(namespace)
-    return RedisCall(StatisticsScript.activate, names, [now] + entries, .background).optional
+    return RedisCall(StatisticsScript.activate, names, [now] + entries, .background).upkeep
   }
 
   private func activationKeys(_ namespace: Namespace) -> [[UInt8]] {
@@ -51,7 +51,7 @@ extension SessionContext {
 
   func deactivating(_ stored: [[UInt8]]) -> [RedisCall] {
     Namespace.group(stored, by: \.self).map {
-      RedisCall.command("ZREM", [keys.active(in: $0)] + $1, .background).optional
+      RedisCall.command("ZREM", [keys.active(in: $0)] + $1, .background).upkeep
     }
   }
 

@@ -72,14 +72,14 @@ extension Procedure {
   /// Indexes a session that cannot be refused, and counts its login in the same round trip.
   ///
   /// - Parameter nowMilliseconds: A recent time of Redis' clock.
-  /// - Parameter indexed: Runs once only the count can still fail.
+  /// - Parameter indexed: Called as soon as the session is indexed.
   mutating func addToIndex(
     _ addition: IndexAddition, behind others: [RedisCall], counting login: Login?,
     at nowMilliseconds: Int64, indexed: @escaping @Sendable (inout Self) -> Void,
     then next: @escaping Next
   ) -> SessionStep {
     let day = Day(number: Int(max(0, nowMilliseconds) / 86_400_000))
-    let count = login.map { [counting($0, on: day, hasKeys: true, wasHere: nil).optional] } ?? []
+    let count = login.map { [counting($0, on: day, hasKeys: true, wasHere: nil).upkeep] } ?? []
     // The addition is last, because the last reply decides whether the replies are held.
     return send(count + others + [adding(addition)]) { work, replies in
       guard let answer = replies.last.flatMap(ScriptAnswer.init) else { return .unexpected }

@@ -373,7 +373,7 @@ extension Procedure {
 extension SessionContext {
   /// Removes a revoked session's entry. If this fails, a later command removes it lazily.
   func dropping(_ member: [UInt8], of user: [UInt8]) -> [RedisCall] {
-    [RedisCall(UserScript.drop, [keys.index(ofUser: user)], [member, []], .background).optional]
+    [RedisCall(UserScript.drop, [keys.index(ofUser: user)], [member, []], .background).upkeep]
   }
 
   /// Deletes a session that no client knows, with its lock and its index entry.

@@ -128,6 +128,40 @@ import Testing
   }
 
   @Test(arguments: SteppedHost.Mode.allCases)
+  func anAsynchronousSaveStillReleasesItsLockDurably(mode: SteppedHost.Mode) async throws {
+    try await SteppedHost.with(mode) { host in
+      host.call("SESSION.CREATE a ID \(Self.id)")
+      let (token, client) = (try host.lock(Self.id), host.rig.connect())
+      host.rig.push(client, "HOLDFAST.DURABILITY ASYNC")
+      #expect(host.reply(to: client).reply.text == "ASYNC")
+      host.rig.push(client, "SESSION.SET \(Self.id) b TOKEN \(token) UNLOCK")
+      #expect(host.reply(to: client).reply == .integer(2))
+      host.failOver()
+      _ = try host.lock(Self.id)
+    }
+  }
+
+  /// The spared session gets its new epoch in an optional call.
+  @Test(arguments: SteppedHost.Mode.allCases)
+  func aConfirmationCoversOptionalWrites(mode: SteppedHost.Mode) async throws {
+    try await SteppedHost.with(mode) { host in
+      for user in 0..<9 {
+        let spared = "\(Self.id)-\(user)"
+        for id in [spared, spared + "-other"] {
+          host.call("SESSION.CREATE a ID \(id) USER \(user)")
+        }
+        let epoch = { try host.redis.command(["HGET", "session:{\(spared)}", "epoch"]) }
+        host.call("SESSION.LOGOUTALL \(user) EXCEPT \(spared)")
+        let settled = try epoch()
+        let isOnUsersShard = host.areOnOneShard(spared, "\(user)")
+        host.failOver()
+        #expect(try !isOnUsersShard || epoch() == settled)
+        #expect(host.data(of: spared) == "a")
+      }
+    }
+  }
+
+  @Test(arguments: SteppedHost.Mode.allCases)
   func aReleaseWithoutWaitIsRepeatedAfterAFailover(mode: SteppedHost.Mode) async throws {
     try await SteppedHost.with(mode) { host in
       let token = try host.lock(Self.id)

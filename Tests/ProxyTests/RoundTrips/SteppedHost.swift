@@ -78,6 +78,10 @@ final class SteppedHost {
     call("SESSION.GET \(id) NOTOUCH").reply.elements?.first?.text
   }
 
+  func areOnOneShard(_ tags: String...) -> Bool {
+    Set(tags.map { slots[HashSlot(key: $0.utf8).index] }).count == 1
+  }
+
   /// Returns the token.
   func lock(_ id: String) throws -> String {
     try #require(call("SESSION.LOCK \(id) TTL 60000").reply.elements?.first?.text)

@@ -28,7 +28,7 @@ final class HeldReply {
   /// For `EXEC`, the transaction's commands if it can be restarted.
   var transaction: QueuedCommands?
   var pop: PopOffset?
-  /// Set if no client waits for it. It starts no round before this time.
+  /// Set if no client waits for this reply. No round is started for it before this time.
   private(set) var roundDue: Instant?
 
   init(
@@ -43,7 +43,7 @@ final class HeldReply {
 
   /// Leaves the confirmation to the rounds of other writes for a while. A round of its own would
   /// block the write link.
-  func stopHurrying() {
+  func deferRound() {
     let delay = Milliseconds(100)
     (roundDue, isTimed) = (facts.arrived + delay, false)
     facts.timeout += delay

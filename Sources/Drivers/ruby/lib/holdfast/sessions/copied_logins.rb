@@ -15,6 +15,8 @@ module Holdfast
         copies = users_by_source
         return yield if copies.empty?
 
+        # The next request must not see a login that a second save removes.
+        @visit.record.keep_lock
         @has_own_login = @visit.pending_users.any?
         # Checking first keeps a revoked login from evicting a valid one.
         copies = copies.reject { |source, users| drop(users, causes_of_end(source)) }

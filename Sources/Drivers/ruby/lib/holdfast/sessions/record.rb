@@ -39,6 +39,9 @@ module Holdfast
 
       def locked? = !@lock.nil?
 
+      # Keeps a write from releasing the lock.
+      def keep_lock = (@keeps_lock = true)
+
       def written? = @is_written == true
 
       # Whether the record still has the id that the request's cookie led to.
@@ -80,7 +83,7 @@ module Holdfast
       # Releases the lock if it succeeds. The version stays, because Holdfast may have merged changes that this request
       # has not seen.
       def write(text, ip:)
-        return saved(text, @version).tap { unlock } if merge(text, ip)
+        return saved(text, @version).tap { unlock unless @keeps_lock } if merge(text, ip)
 
         if @has_former_data
           @client.settings.log("a request's changes were not stored, because the session's id changed while it waited")
@@ -150,7 +153,9 @@ module Holdfast
         raise SessionBusyError, 'LOCKBUSY too many requests are writing this session'
       end
 
-      def set(data, **options) = @lock ? @lock.write(id, data, **options) : @client.set(id, data, **options)
+      def set(data, **options)
+        @lock && !@keeps_lock ? @lock.write(id, data, **options) : @client.set(id, data, **options, token: @lock&.token)
+      end
 
       def lacks_lock? = @forbids_overwrites && !@lock
 
