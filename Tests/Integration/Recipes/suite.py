@@ -223,6 +223,10 @@ def main():
         if not visitors:
             return 77
         run(lab, visitors)
+    except RuntimeError:
+        if lab.processes.front:
+            print(lab.processes.history(), flush=True)
+        raise
     finally:
         for visitor in visitors:
             visitor.app.stop()
