@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Foundation
 
-/// The tier and the seeds of this test run. `Tests/README.md` lists the environment variables.
+/// The tier and the seeds of this test run. `Support/README.md` lists the environment variables.
 package enum TestRun {
   /// `HOLDFAST_SEED`: the only seed that each randomized test runs.
   package static let seed = number("HOLDFAST_SEED")
