@@ -122,7 +122,8 @@ public struct Fence: Sendable, Equatable {
   /// Writes acknowledged before this time have reached the selected replica; `Int64.min` if
   /// unknown.
   public var coveredMilliseconds: Int64
-  /// False if no failover has begun, so that writes in flight are acknowledged as usual.
+  /// Whether replies to writes in flight are held back. False for the fence of a handover notice,
+  /// because no failover has begun yet.
   package var holdsReplies = true
 
   /// Creates a fence.

@@ -2,7 +2,7 @@
 
 /// A cause of an outage that an operator may have to remove.
 enum OutageCause: Sendable, Equatable {
-  /// A node that its guard holds back looks like any other node that is down.
+  /// Includes nodes whose guards are delaying their start, which look like any node that is down.
   case silentNodes
   /// The sentinels name a master that is a replica. They replace it 20 s later than a dead one
   /// (`sentinel.c`, `sentinelCheckSubjectivelyDown`).
@@ -19,7 +19,7 @@ enum OutageCause: Sendable, Equatable {
     }
     switch input.nodes.result(of: master) {
     case .failed(let failure) where failure.isConnectionFailure:
-      // No guard holds back a master that a sentinel reaches.
+      // If a sentinel reaches the master, no guard is delaying its start.
       if input.sentinels.reachable.contains(where: { $0.opinion == .up }) { return nil }
       self = .silentNodes
     case .identified(let node) where node.role == "slave":

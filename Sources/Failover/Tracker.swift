@@ -100,7 +100,7 @@ public struct TrackerStatus: Sendable, Equatable {
     public var isStranger: Bool
     /// See ``VoteOnlySentinel``.
     package var restriction = QuorumRestriction.lifted
-    /// The known names of its host.
+    /// The known names of the sentinel's host.
     var hosts: Set<String>
 
     var isVoteOnly: Bool { restriction.isVoteOnly }

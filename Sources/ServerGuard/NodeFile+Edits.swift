@@ -4,7 +4,7 @@ import Failover
 import Glibc
 
 extension NodeFile {
-  /// In the process title, it tells other guards to promote this replica.
+  /// A suffix of the process title that tells other guards to promote this replica.
   static let successorMark = " holdfast-successor"
   private static let defaultTitle = "{title} {listen-addr} {server-mode}"
 

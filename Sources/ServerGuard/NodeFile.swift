@@ -96,7 +96,7 @@ struct NodeFile: Sendable {
       try? SocketAddress(ipAddress: loopback[$0.host] ?? $0.host, port: port)
     }
     guard bound.isEmpty, let devices = try? System.enumerateDevices() else { return bound }
-    // `bind` has only names.
+    // `bind` lists only host names, so try the address of every interface.
     return devices.compactMap {
       try? SocketAddress(ipAddress: $0.address?.ipAddress ?? "", port: port)
     }

@@ -5,22 +5,23 @@ import Monitor
 /// What a node says about its role and its data.
 struct NodeReport: Sendable {
   var identity: NodeIdentity
-  /// Whether it has sent or received a replication stream since it started.
+  /// Whether the node has sent or received a replication stream since it started.
   var hasReplicated: Bool
-  /// Whether it is a replica that has synchronized, and so may have writes that are on no disk.
+  /// Whether the node is a replica that has synchronized, and so may have writes that are on no
+  /// disk.
   var hasBeenLinked = false
   var linkDownTime = Duration.zero
-  /// A time in which it has certainly received no write; nil if unknown.
+  /// For how long the node has certainly received no write; nil if unknown.
   var timeSinceContact: Duration?
 
-  // Only a starting guard reads the rest.
+  // Only a starting guard reads the following properties.
 
   var isLoading = false
-  /// Whether it has keys or is loading them.
+  /// Whether the node has keys or is loading them.
   var hasData = false
-  /// Whether it was started to replace the master, and has not synchronized since.
+  /// Whether the node was started to replace the master, and has not synchronized since.
   var isSuccessor = false
-  /// On a cluster, how long ago its master last answered a ping on the bus.
+  /// On a cluster, how long ago the node's master last answered a ping on the bus.
   var masterSilence: Duration?
   /// See ``WriteHistory``.
   var timeMark: Int64?
@@ -35,7 +36,8 @@ struct NodeReport: Sendable {
 }
 
 extension Answers {
-  /// For a stopping node that is missing from `values`. Only a busy one is worth a long wait.
+  /// The outcome of a handover attempt if the stopping node is missing from `values`. Only a node
+  /// that is busy or has timed out is worth a long wait.
   func attempt(without address: NodeAddress) -> Attempt {
     switch failures[address] {
     case .timedOut?: .waiting(silence(of: address))

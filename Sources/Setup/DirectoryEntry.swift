@@ -3,9 +3,9 @@ import Glibc
 
 /// A name in an open directory, reached without a symbolic link that a service could have made.
 ///
-/// Redis' user owns `/etc/redis`, so it could otherwise make root read or replace any file. It can
-/// also rename root's links there, so no link in such a directory is trusted. Holding the
-/// descriptor prevents a swap after the check.
+/// Redis' user owns `/etc/redis`, so it could use a link to make root read or replace any file.
+/// That user can also rename root's links there, so no link in such a directory is trusted. Holding
+/// the descriptor prevents a swap after the check.
 final class DirectoryEntry {
   private static let serviceUsers = ["redis", "valkey", "holdfastd"]
   private static let linksMax = 40
@@ -82,7 +82,7 @@ final class DirectoryEntry {
     return count < 0 ? nil : String(decoding: bytes[..<count], as: UTF8.self)
   }
 
-  /// A service's user that owns an entry or can replace it; nil unless this process is root.
+  /// The service account that owns the entry or can replace it; nil unless this process is root.
   func serviceUser(controlling name: String) -> String? {
     var (parent, entry) = (stat(), stat())
     guard geteuid() == 0, fstat(directory, &parent) == 0 else { return nil }

@@ -13,7 +13,8 @@ package struct GuardDropIn {
   /// - Parameters:
   ///   - start: The arguments of `guard start`. None may need quoting.
   ///   - sentinels: The units of this host's sentinels.
-  ///   - laterUnits: Those that start after the node. Waiting for one would be a cycle.
+  ///   - laterUnits: The units that start after the node. Waiting for one of them would create an
+  ///     ordering cycle.
   package init(
     unit: String, program: String, start: [String], stop: [String], sentinels: [String],
     laterUnits: [String]
@@ -32,7 +33,8 @@ package struct GuardDropIn {
       .replacing("stop \(files)", with: "stop " + stop.joined(separator: " ")) + "\n"
   }
 
-  /// The name of a setting that an operator has added to an earlier drop-in, and this one lacks.
+  /// The name of a setting that an operator has added to an earlier drop-in, and that this drop-in
+  /// lacks.
   package func lostSetting(of previous: String) -> Substring? {
     let kept = text.split(separator: "\n")
     let lost = previous.split(separator: "\n").map { $0.drop(while: \.isWhitespace) }.first {

@@ -21,7 +21,8 @@ struct Prober: Sendable {
   ) throws(SetupError) {
     var credentials: Credentials?
     if let role, let file = login.passwordFile {
-      // Otherwise Redis' user could make root send any file to its server.
+      // Follow no link that Redis' user controls, or that user could make root send any file to its
+      // server as a password.
       let entry = try DirectoryEntry.find(file, followsLink: true)
       let exposed = entry.flatMap { $0.serviceUser(controlling: $0.name) == nil ? nil : $0.path }
       credentials = try ServerAccess.login(

@@ -92,7 +92,7 @@ extension SetupRequest {
       .contains { file.hasPrefix("/\($0)/") }
   }
 
-  /// `holdfast guard install` checks the guard's files, which Redis' user reads.
+  /// False for a guard's file, which Redis' user reads and `holdfast guard install` checks.
   private var isForService: Bool {
     listen == nil && !GuardDropIn.isSettingsFile(absolutePath(output))
   }

@@ -127,8 +127,8 @@ struct ClusterScheduler {
     return started
   }
 
-  /// Whether a replica that is flagged `fail` follows its master again. Locks may wait for it, and
-  /// only another node's topology clears the flag.
+  /// Whether a replica that is flagged `fail` follows its master again. Locks may be waiting for
+  /// that replica, and the flag is cleared only by reading another node's topology.
   private static func isReturning(_ follower: ClusterMember, _ probes: ClusterProbes) -> Bool {
     follower.isFailed && probes.identity(of: follower)?.isLinkedToMaster == true
   }

@@ -10,7 +10,7 @@ package struct ClusterStatus: Sendable, Equatable {
     package var isPromotable: Bool
     /// How far it is behind its master's replication stream; nil if unknown.
     package var lagBytes: Int64?
-    /// From its last answer.
+    /// From the node's last answer.
     var runID: String?
     var uptimeMilliseconds: Int64 = 0
     var hasDiskError = false

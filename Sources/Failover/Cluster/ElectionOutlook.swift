@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Decides whether a shard's best replica would win the next election. Writes skip a slow replica
-/// only then, because it stands a second later and wins if the best one cannot.
+/// Decides whether a shard's best replica would win the next election. Only then may writes skip a
+/// slow replica, which starts its own election a second later and wins if the best one cannot.
 struct ElectionOutlook {
-  /// A node stands only once in four times the recommended `cluster-node-timeout` (`cluster.c`,
-  /// `clusterHandleSlaveFailover`).
+  /// How long a node is barred from starting another election: four times the recommended
+  /// `cluster-node-timeout` (`cluster.c`, `clusterHandleSlaveFailover`).
   private static let barredMilliseconds: Int64 = 2 * VoteCooldown.milliseconds
 
   private var epoch: UInt64?
   /// When this host learned of the last two elections. Each one raises the epoch, even if it fails.
   private var seenAt: [Int64] = []
   private var failedMasterIDs: Set<String> = []
-  /// Every replica of a failed master schedules an election, and is barred even if it never stands.
+  /// When a master last failed. Each of its replicas then schedules an election, and is barred from
+  /// the next one even if it never requests votes.
   private var failedAt = Int64.min / 2
 
   mutating func update(_ input: ClusterInput, _ probes: ClusterProbes) {
@@ -33,11 +34,13 @@ struct ElectionOutlook {
     -> Bool
   {
     guard now - failedAt >= Self.barredMilliseconds else { return false }
-    // Otherwise a replica is barred if it has lost an election, or has won one and been replaced.
+    // Without a master's failure, a replica is barred only if it has lost an election, or has won
+    // one and been replaced.
     let recentCount = seenAt.count { now - $0 < Self.barredMilliseconds }
     guard recentCount == 0 || recentCount == 1 && voters.contains(where: { $0.epoch == epoch })
     else { return false }
-    // The elections after a host's loss compete for one epoch. Without a majority, there are none.
+    // If a host with several masters fails, their elections compete for one epoch. If the remaining
+    // masters are no majority, no election takes place.
     let lostTogether = voters.count { $0.address?.host == master.address?.host }
     return lostTogether == 1 || 2 * lostTogether >= voters.count
   }

@@ -35,7 +35,7 @@ package struct ShardTimelines: Sendable {
   private var lastNumber: UInt64 = 0
   /// When this host asked each replica for a switchover.
   private var requests: [NodeAddress: Int64] = [:]
-  /// The masters that the previous process last saw, until their slots are served.
+  /// The masters that the previous process last saw. Each is removed once its slot is served.
   private var saved: [SeenMaster]
 
   package init(saved: [SeenMaster] = []) { self.saved = saved }
@@ -138,7 +138,7 @@ package struct ShardTimelines: Sendable {
       master.slot.flatMap { tracker.view.slots[$0] } == index
     }
     defer { saved.removeAll(where: isOwn) }
-    // The slot of a master that is still running may have migrated here.
+    // Skip a saved master that is still running: its slot may only have migrated to this shard.
     let running: [String] = tracker.view.shards.compactMap(\.runID)
     let old: SeenMaster? =
       saved.first { $0.identity.runID == new.identity.runID }

@@ -158,7 +158,8 @@ package struct ReplicaRoster: Sendable, Equatable {
   ) -> ReplicaCoverage {
     var (all, lists) = (ReplicaCoverage(), lists)
     if exemption == .outOfSync, case .outdated(let others) = evidence { lists += others }
-    // On its lossy host, that sentinel often marks the healthy replica as down.
+    // Ignore the list of a vote-only sentinel. Its host loses packets, so it often marks the
+    // healthy replica as down.
     if exemption == .outOfSync, !slow.isEmpty, !lists.allSatisfy(\.isVoteOnly) {
       lists.removeAll(where: \.isVoteOnly)
     }
@@ -233,9 +234,10 @@ package struct ReplicaRoster: Sendable, Equatable {
     }
   }
 
-  /// Whether a replica has no direct link, and loses to a holder once Sentinel has read that
-  /// holder's offset again. Sentinel's own failover does so after the crash. A forced one may not,
-  /// so every daemon checks the live replicas first (``FailoverConditions``, ``SwitchoverChecks``).
+  /// Whether a replica has no direct link to the master, and Sentinel would prefer one of the
+  /// `holders` of the write after reading that holder's offset again. Sentinel's own failover
+  /// rereads offsets after the crash. A forced failover may not, so every daemon checks the live
+  /// replicas first (``FailoverConditions``, ``SwitchoverChecks``).
   private func isDetached(
     _ replica: NodeAddress, recordedOffset: UInt64 = 0, behind holders: [Member],
     _ connected: [ConnectedReplica]

@@ -18,12 +18,13 @@ struct ShardReplicas: Sendable, Equatable {
     var isPromotable: Bool
     /// A majority of the masters has marked it as failed, or its process is gone.
     var isDown: Bool
-    /// It is a former master, or a replica that reports a broken or indirect link.
+    /// The node is a former master, or a replica that reports a broken or indirect link.
     var isDetached: Bool
     /// It does not answer, and the masters have confirmed that it was not promoted.
     var isLost = false
     var isSlow = false
-    /// Whether writes wait for it however far it lags.
+    /// Whether the replica's host has most of the masters. Writes then wait for the replica however
+    /// far it lags.
     var isOnCrowdedHost = false
 
     var isAvailable: Bool { isPromotable && !isDown }

@@ -12,7 +12,7 @@ extension TrackerInput {
   }
 
   /// The replicas that report no direct link to the master. They are probed until they have one.
-  /// During a failover, such a report may precede the replica's promotion, so none counts.
+  /// During a failover, such a report may precede the replica's promotion, so the result is empty.
   var detachedReplicas: [NodeAddress: ReplicaRoster.Rank] {
     guard view.isServing, failover == nil, promotion == nil, nodes.hasReplica else { return [:] }
     return awaitedReplicas.reduce(into: [:]) { ranks, replica in

@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Recognizes a master whose own traffic fills its host's link. That load would follow it to any
-/// other host. Times are in milliseconds.
+/// Recognizes a master whose own traffic fills its host's link. That load would follow the master
+/// to any other host. Times are in milliseconds.
 ///
-/// The link's capacity is unknown, so it takes two signs: much traffic, and answers that wait in
-/// the network without being lost. A lossy link loses packets without queueing the others, and a
+/// The link's capacity is unknown, so two signs are required: much traffic, and answers that wait
+/// in the network without being lost. A lossy link loses packets without queueing the others, and a
 /// slow process' kernel still acknowledges a query in time.
 struct Congestion {
-  /// Less than this, in and out together, fills no link that a server is likely to have.
+  /// Traffic below this rate, in and out together, is unlikely to fill a server's link.
   private static let busyBytesPerSecond: Int64 = 500_000
   /// Linux waits this long before a retransmission, so a longer delay may be a lost reply.
   private static let retransmissionMilliseconds: Int64 = 200
   private static let queuedAnswersMin = 3
 
-  /// The network's share of the fastest answer so far. A standing queue delays all recent answers.
+  /// The shortest network time of any answer so far. Recent answers are no baseline, because a
+  /// standing queue delays all of them.
   private var fastest = Int64.max
   private var busyAt = Int64.min / 2
   private var queuedAt: [Int64] = []

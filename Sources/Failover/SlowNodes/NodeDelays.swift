@@ -5,7 +5,8 @@ struct NodeDelays {
   struct Sum {
     /// The time by which answers were late.
     var total: Int64 = 0
-    /// The same, without a master's own work, and with a limit for each stall.
+    /// The part of ``total`` that counts against the node: without a master's own work, and with a
+    /// limit for each stall.
     var counted: Int64 = 0
     /// The part of ``counted`` that the network may have caused.
     var network: Int64 = 0
@@ -26,7 +27,8 @@ struct NodeDelays {
   static let answerTolerance: Int64 = 20
   /// `repl-disable-tcp-nodelay` holds data back for 40 ms.
   private static let lagTolerance: Int64 = 50
-  /// The fastest of this many answers is the round trip, which is no delay.
+  /// The fastest of this many recent answers is the normal round trip, which does not count as
+  /// delay.
   private static let roundTripSampleCount = 16
 
   private(set) var last: (sample: NodeSample, askedAt: Int64, answeredAt: Int64)?
@@ -65,7 +67,8 @@ struct NodeDelays {
     var delay = lateness(of: sample)
     congestion.observe(sample, late: delay.total, at: now)
     let master = peers.first(where: \.isMaster)?.last
-    // An offset beyond a later one of the master belongs to a history that a failover has ended.
+    // Ignore an offset that exceeds a later reading of the master's. It belongs to a history that a
+    // failover has ended.
     let positions = ([target] + peers.map(\.position)).compactMap { $0 }.filter { position in
       guard let master, let offset = sample.offset, !sample.isMaster else { return false }
       return position.offset > offset
@@ -88,7 +91,7 @@ struct NodeDelays {
     durations = (durations + [sample.durationMilliseconds]).suffix(Self.roundTripSampleCount)
     let late = sample.durationMilliseconds - (durations.min() ?? 0)
     guard late > Self.answerTolerance else { return Sum(isLossy: sample.wasRetransmitted) }
-    // Slow commands would follow a master to any node.
+    // A master's own work does not count, because slow commands would be slow on any node.
     let work = sample.isMaster ? sample.workMilliseconds ?? late : 0
     let counted = min(max(0, late - work), Self.stallMax)
     return Sum(
@@ -110,7 +113,8 @@ struct NodeDelays {
     }
     let silence = max(0, now - (askedAt ?? now) - (durations.min() ?? 0) - Self.answerTolerance)
     sum.total += silence
-    // A silent node may be busy or dead, unless its earlier answers were late for another reason.
+    // A silent node may only be busy, or dead. So its silence counts only as much as the delays of
+    // its earlier answers do.
     sum.counted += min(silence, sum.counted, Self.stallMax)
     return sum
   }

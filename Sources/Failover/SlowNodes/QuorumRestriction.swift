@@ -3,15 +3,16 @@
 /// Whether a sentinel may lead a failover. Daemons share this through the sentinel's quorum.
 package enum QuorumRestriction: Int, Sendable {
   case lifted = 0
-  /// It only votes, so writes may skip the replica on its host.
+  /// The sentinel only votes, so writes may skip the replica on its host.
   case active = 1000
-  /// It still only votes, until every daemon has stopped skipping that replica.
+  /// The sentinel still only votes, until every daemon has stopped skipping that replica.
   case ending = 2000
 
   /// The longest time from reading a sentinel's quorum to having changed it.
   package static let changeMillisecondsMax: Int64 = 4000
 
-  /// The raw value is added to the configured quorum, so that any daemon can restore that.
+  /// Decodes a sentinel's current quorum, which is the configured quorum plus the raw value. Any
+  /// daemon can therefore restore the configured one.
   package init(quorum: Int) {
     self = Self(rawValue: (max(quorum, 1) - 1) / 1000 * 1000) ?? .lifted
   }
@@ -33,7 +34,8 @@ struct RestrictionLease {
   private var renewableAt = Int64.min
 
   mutating func observe(_ restriction: QuorumRestriction, askedAt: Int64, now: Int64) {
-    // Sentinel has no compare-and-set, so another daemon may still lift what it read as ending.
+    // Sentinel has no compare-and-set, so another daemon that has read `ending` may still lift the
+    // restriction.
     if self.restriction == .ending { renewableAt = now + Self.marginMilliseconds }
     self.restriction = restriction
     let isRenewed = restriction == .active && askedAt >= renewableAt

@@ -7,7 +7,8 @@
 /// Delays that would follow a master to any host do not count: its own work, and ``Congestion``.
 package struct SlowNodeDetector: Sendable {
   private static let budgetMilliseconds: Int64 = 2000
-  /// A smaller delay is enough to renew a mark, so a node returns only once it is clearly healthy.
+  /// This smaller delay keeps a node marked as slow, so that the mark ends only once the node is
+  /// clearly healthy.
   private static let suspicionMilliseconds: Int64 = 500
   private static let promptMilliseconds: Int64 = 1000
   private static let outlierFactor: Int64 = 4
@@ -16,16 +17,18 @@ package struct SlowNodeDetector: Sendable {
   private static let stalledMilliseconds: Int64 = 400
   /// On a full link, one replica's connection can lose several retransmissions in a row.
   private static let congestedStallMilliseconds: Int64 = 3500
-  /// A delay that is smaller, or that a master's own work explains, is investigated only briefly.
+  /// A delay below this, or one that a master's own work explains, is investigated only briefly.
   private static let noticeableMilliseconds: Int64 = 100
   private static let followUpMilliseconds: Int64 = 1000
 
   package private(set) var speeds = NodeSpeeds()
   private var peers: [NodeAddress: [NodeAddress]] = [:]
   private var nodes: [NodeAddress: NodeDelays] = [:]
-  /// A mark outlasts a change of role, and a node's absence.
+  /// When each node was last marked as slow. The mark outlasts a change of role, and the node's
+  /// absence.
   private var markedAt: [NodeAddress: Int64] = [:]
-  /// A suspicion outlasts the master, because it matters in the failover that follows.
+  /// When each node was last suspected. That outlasts a change of master, because it matters in the
+  /// failover.
   private var suspectedAt: [NodeAddress: Int64] = [:]
   private var lostPacketAt: [NodeAddress: Int64] = [:]
   /// The nodes whose shards need frequent samples for a verdict.
@@ -86,7 +89,7 @@ package struct SlowNodeDetector: Sendable {
     let isLagExplained = shard.contains {
       ($0 == address || nodes[$0]?.isMaster == true) && isCongested($0, now)
     }
-    // A slow master makes its replicas lag.
+    // A master is not compared with its replicas' lag, which its own slowness would cause.
     let worstPeer = others.map { $0.total + (node.isMaster ? 0 : $0.lag) }.max()
     func standsOut(_ delay: Int64) -> Bool {
       worstPeer.map { delay > Self.outlierFactor * $0 } ?? false

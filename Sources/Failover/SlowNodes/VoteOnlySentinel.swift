@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Decides when the sentinel on a sick host may only vote, and when it may lead again. Pure.
+/// Decides when the sentinel on a slow or lossy host may only vote, and when it may lead a failover
+/// again. It does no I/O.
 ///
-/// As a leader, it would pass over the healthy replica if one reply to `INFO` were late, and
-/// promote the slow one (`sentinel.c`, `sentinelSelectSlave`). With a quorum that it cannot reach,
-/// it starts no failover. Only one is restricted, so every majority has a sentinel that can lead.
+/// As a leader, that sentinel would pass over the healthy replica if one reply to `INFO` were late,
+/// and promote the slow one (`sentinel.c`, `sentinelSelectSlave`). With a quorum that it cannot
+/// reach, it starts no failover. Only one sentinel is restricted, so every majority has one that
+/// can lead.
 package struct VoteOnlySentinel: Sendable {
   package enum Decision: Sendable, Equatable {
     case stay
@@ -37,8 +39,8 @@ package struct VoteOnlySentinel: Sendable {
     let restricted = own.filter(\.isVoteOnly).sorted { $0.id ?? "" < $1.id ?? "" }
     let earlier = observation.take()
     let reachable = restricted.filter(\.isReachable)
-    // Two daemons have blamed different hosts. That could block a failover, and no write skips a
-    // replica meanwhile, so one restriction is lifted immediately.
+    // Two daemons have restricted different sentinels. That could block a failover, and no write
+    // skips a replica meanwhile, so one restriction is lifted immediately.
     if let last = reachable.last, last.id != reachable.first?.id {
       let behind = Set(speeds.stalled.map(\.host))
       let surplus = reachable.last { behind.isDisjoint(with: $0.hosts) } ?? last
@@ -87,14 +89,15 @@ package struct VoteOnlySentinel: Sendable {
 }
 
 extension TrackerInput {
-  /// The slow replicas that writes need not wait for; none while a sick host's sentinel may lead.
-  /// This host cannot see packet loss between the servers, so every slow node's host counts.
+  /// The slow replicas that writes need not wait for; none while the sentinel on a slow or lossy
+  /// host may lead a failover. This host cannot see packet loss between the servers, so every slow
+  /// node's host counts.
   var avoidedReplicas: Set<NodeAddress> {
     let isSafe = speeds.avoided.union(speeds.lossy).allSatisfy { node in
       let local = sentinels.records(on: node.host)
       // An unrecognized sentinel may run there under another address.
       guard !local.isEmpty else { return false }
-      // No sentinel is sicker than the others if all of them share the node's host.
+      // If all sentinels share the node's host, none is worse off than the others.
       guard local.count < sentinels.own.count else { return !speeds.lossy.contains(node) }
       return local.allSatisfy { $0.restrictionLease.isValid(at: now) }
         && sentinels.own.allSatisfy { !$0.isVoteOnly || $0.id == local.first?.id }
@@ -117,8 +120,8 @@ extension TrackerStatus {
 }
 
 extension NodeSpeeds {
-  /// The nodes that some daemon's writes may not have waited for. A restricted sentinel shows that
-  /// even to a daemon that has not noticed the delays of the replica on its host.
+  /// The nodes that some daemon's writes may not have waited for. This includes any replica on a
+  /// restricted sentinel's host, even if this daemon has not noticed its delays.
   fileprivate func avoidedByAnyDaemon(replicas: [NodeAddress], voteOnlyHosts: [String])
     -> Set<NodeAddress>
   {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Decides when a daemon moves a running master: away from a slow node, or to spread a cluster's
-/// masters. Pure. Every daemon decides for itself, and a ``SwitchoverTurn`` lets one of them act.
+/// masters. It does no I/O. Every daemon decides for itself, and a ``SwitchoverTurn`` lets one of
+/// them act.
 package struct MasterPlacement: Sendable {
   package struct Move: Sendable, Equatable {
     package enum Cause: Sendable { case slowMaster, unevenSpread }
@@ -30,7 +31,8 @@ package struct MasterPlacement: Sendable {
   private static let healthyReplicasMin = 2
   /// Lets the servers finish a failover, and the nodes' speeds reflect their new roles.
   private static let cooldownMilliseconds: Int64 = 30_000
-  /// Outlasts the age of a daemon's reports, so that a host that is shutting down is noticed.
+  /// Longer than a daemon's reports can be outdated, so that a host that is shutting down is
+  /// noticed.
   private static let settleMilliseconds: Int64 = 10_000
 
   private let avoidsSlowMasters: Bool

@@ -9,7 +9,7 @@ package struct PlacementFacts: Sendable {
     var isReady = true
     var isDown = false
     var isPromotable = true
-    /// Its uptime when this daemon connected to it.
+    /// The node's uptime when this daemon connected to it.
     var uptimeMilliseconds: Int64 = 0
   }
 

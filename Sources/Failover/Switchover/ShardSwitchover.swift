@@ -4,7 +4,8 @@
 package struct ShardSwitchover: Sendable {
   /// What a cluster's handover accepts.
   package struct Tolerance: Sendable, Equatable {
-    /// A replica that has not caught up in time. The master's pause then covers the rest.
+    /// Whether to accept a replica that has not caught up in time. It receives the remaining writes
+    /// while the master is paused.
     package let allowsLag: Bool
     package let allowsClockSkew: Bool
     package let allowsOpenSlots: Bool
@@ -12,8 +13,8 @@ package struct ShardSwitchover: Sendable {
     package let catchUpMilliseconds: Int64
 
     package init(_ purpose: SwitchoverPurpose) {
-      // After a refusal, the servers would promote the same replica without the master's last
-      // writes. A guard repeats its attempts, so it waits only briefly in each.
+      // A stop tolerates more, because after a refusal the servers would promote the same replica
+      // without the master's last writes. A guard retries, so each attempt waits only briefly.
       let isStopping = purpose == .nodeStop
       allowsLag = purpose == .forced
       allowsClockSkew = isStopping

@@ -50,7 +50,8 @@ package enum SwitchoverChecks {
       "Sentinel has not yet seen that \(replica.address) stopped replicating; \(transientSuffix)"
   }
 
-  /// In-sync writes do not wait for a chained replica either.
+  /// Reports a replica that replicates through another replica. In-sync writes do not wait for it,
+  /// so it may lack some.
   package static func chainProblem(
     of replica: NodeIdentity, at address: NodeAddress, among replicas: [ReplicaRecord],
     master: (address: NodeAddress, identity: NodeIdentity)

@@ -2,13 +2,13 @@
 
 /// Why a running master is replaced.
 package enum SwitchoverPurpose: Sendable, CaseIterable {
-  /// An operator has asked for it.
+  /// An operator has requested the switchover.
   case requested
-  /// An operator has asked for it, and accepts a lagging replica.
+  /// An operator has requested the switchover, and accepts a lagging replica.
   case forced
   /// The master is about to stop, so a refusal only leaves the failover to the servers.
   case nodeStop
-  /// A daemon has decided it, so it must be free of risk.
+  /// A daemon has decided on the switchover, so it must be free of risk.
   case automatic
 }
 
@@ -29,7 +29,7 @@ package enum WriteFreeze: Sendable {
   case held
 }
 
-/// What the servers report just before a switchover with Sentinel. Pure.
+/// What the servers report just before a switchover with Sentinel.
 package struct SwitchoverFacts: Sendable {
   package struct Node: Sendable {
     package var identity: NodeIdentity
@@ -51,7 +51,7 @@ package struct SwitchoverFacts: Sendable {
   package var mayPause = true
   /// Whether the master allows both `REPLICAOF` and `CLIENT UNPAUSE`.
   package var mayDemote = true
-  /// These two come from the caller's own settings.
+  /// This property and the next come from the caller's own settings.
   package var areWritesReplicated = true
   package var avoidsSlowNodes = false
   /// Whether daemons have recently sent exactly-once writes to database 0.
@@ -83,7 +83,8 @@ package struct SwitchoverFacts: Sendable {
     }.sorted { rank($0) < rank($1) }
   }
 
-  /// The replicas that the leader might select. It ranks them by old offsets, so all of them count.
+  /// The replicas that the leader might select. The leader ranks them by outdated offsets, so any
+  /// of them may win.
   package var candidates: [ReplicaRecord] {
     (leader.replicas ?? []).filter { $0.priority > 0 && !$0.flags.contains(.subjectivelyDown) }
   }
@@ -101,7 +102,8 @@ package struct SwitchoverFacts: Sendable {
 
   /// Whether the failover starts only once every candidate has the paused master's offset. That is
   /// required if writes may be confirmed without a slow replica. But the pause can catch a write of
-  /// a daemon that misses the ``HandoverNotice``, so it otherwise follows the failover's fences.
+  /// a daemon that misses the ``HandoverNotice``, so in other cases the master is paused only after
+  /// the failover has raised the daemons' fences.
   package func pausesFirst(for purpose: SwitchoverPurpose) -> Bool {
     switch purpose {
     case .automatic: true
@@ -177,7 +179,8 @@ package struct SwitchoverFacts: Sendable {
     case .automatic: return cause
     case .nodeStop where isHidden: return cause
     case .requested, .nodeStop:
-      // It could fall behind again between the check and the daemons' fences.
+      // Without a pause, a slow replica could fall behind again between the check and the daemons'
+      // fences.
       let slow = candidates.first { isExempt($0.address, purpose) }
       return slow.map { "replica \($0.address) may be slow, and \(cause)" }
     }
@@ -190,7 +193,7 @@ package struct SwitchoverFacts: Sendable {
     {
       return problem
     }
-    // A guard does not rely on its settings to skip a check.
+    // A guard always makes these checks, because its settings may differ from the daemons'.
     guard areWritesReplicated || purpose == .nodeStop, !node.identity.isMaster else { return nil }
     return SwitchoverChecks.linkProblem(
       of: replica, linkStatus: node.identity.isLinkedToMaster ? "up" : "down")

@@ -5,12 +5,13 @@
 package enum SwitchoverTurn {
   /// How long no other attempt may begin.
   static let milliseconds: Int64 = 15_000
-  /// How long its holder may request the failover. The rest outlasts a cluster's election.
+  /// How long the holder of the turn may request the failover. The rest of the turn outlasts a
+  /// cluster's election.
   package static let startMilliseconds: Int64 = 9000
   static let attemptsMax = 4
   static let attemptsMilliseconds: Int64 = 600_000
 
-  /// It shares the hash slot of the maintenance key, which the script reads too.
+  /// This key shares the hash slot of the maintenance key, which the script reads too.
   package static let key = "holdfast:switchover:{\(MasterTracker.maintenanceKey)}"
   package static let granted = "OK"
   package static let taken = "another daemon is switching over"

@@ -22,7 +22,8 @@ struct VacatedHosts {
   private var entries: [String: Entry] = [:]
   /// When each host has lost a master to a fault.
   private var faults: [String: [Int64]] = [:]
-  /// The hosts that have not gained a master since their last fault. A further loss is part of it.
+  /// The hosts that have not gained a master since their last fault. Losing another master counts
+  /// as the same fault.
   private var failing: Set<String> = []
   private var hasStarted = false
 
@@ -48,7 +49,8 @@ struct VacatedHosts {
   mutating func update(_ facts: PlacementFacts, now: Int64) {
     let replicas = facts.replicas
     if !hasStarted {
-      // A new daemon has not seen why a host has no master. Only a recent boot explains it.
+      // A daemon that has just started does not know why a host has no master. Unless the host's
+      // node has started recently, it assumes a deliberate handover.
       let used = Set(facts.shards.map(\.master.address.host))
       for node in replicas where node.uptimeMilliseconds > Self.milliseconds {
         if !used.contains(node.address.host) { handedOver(node, now: now) }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// The times of one handover's `CLIENT PAUSE` commands, in milliseconds. Pure.
+/// The times of one handover's `CLIENT PAUSE` commands, in milliseconds. It does no I/O.
 ///
 /// A pause also blocks the sentinels' pings, so all renewals must end before their timeout.
 package struct WritePause: Sendable {
@@ -14,7 +14,8 @@ package struct WritePause: Sendable {
     (length, total, end) = (min(wanted, downAfter / 5 * 3), downAfter / 10 * 9, now)
   }
 
-  /// The rest of the pause covers the request's timeout, and the daemons' fences.
+  /// The latest time to request the failover. The rest of the pause covers the request's timeout
+  /// and the daemons' fences.
   package var requestDeadline: Int64 { end - length * 2 / 5 }
   package var isRenewable: Bool { end < limit }
   package func isExpiring(at now: Int64) -> Bool { end - now < length / 2 }

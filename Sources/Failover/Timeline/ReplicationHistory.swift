@@ -13,8 +13,8 @@ extension NodeIdentity {
   /// Whether this node replicates a master through another replica, as after a start with an
   /// outdated `replicaof`. It then acknowledges no write, and is never ahead of that replica.
   ///
-  /// - Parameter others: The master's other replicas. Any further one that the master lists could
-  ///   be this node under another name.
+  /// - Parameter others: The master's other replicas. Any further replica that the master lists
+  ///   could be this node under another name.
   func isChained(to master: NodeIdentity, at address: NodeAddress?, besides others: [NodeAddress])
     -> Bool
   {

@@ -13,8 +13,8 @@ package struct SeenMaster: Sendable, Equatable {
     (self.address, self.identity, self.slot, self.shard) = (address, identity, slot, shard)
   }
 
-  /// Compares it with the first master that this process uses. Returns nil if that one continues
-  /// its history.
+  /// Compares this saved master with the first master that this process uses. Returns nil if the
+  /// new master continues the saved one's history.
   ///
   /// - Parameter timeline: The outage since startup, or a new timeline.
   func report(

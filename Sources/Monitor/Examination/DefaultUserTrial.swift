@@ -25,7 +25,7 @@ package struct DefaultUserTrial: Sendable {
 
   /// Returns nil if the node does not answer `ACL DRYRUN`.
   ///
-  /// - Parameter replies: They end with those to ``commands``.
+  /// - Parameter replies: The last ones must be the replies to ``commands``.
   package func mayWrite(_ replies: [RESPValue]) -> Bool? {
     guard user != "default" else { return true }
     let count: Int = Self.samples.count
@@ -34,7 +34,8 @@ package struct DefaultUserTrial: Sendable {
     }
     let verdicts: [Bool] = zip(reasons, reasons.dropFirst(count)).compactMap { ofDefault, own in
       guard let ofDefault, let own else { return nil }
-      // The daemon's user need not have access to the sample's key.
+      // Only a denied command counts, because the daemon's user may lack access to just the
+      // sample's key.
       let isNeverSent: Bool = own != "OK" && PermissionTrials.cause(own) == .command
       return ofDefault == "OK" || isNeverSent
     }

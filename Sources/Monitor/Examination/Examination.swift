@@ -171,7 +171,8 @@ extension TopologyMonitor {
     return await collect(dialer, user: user, configuration.sentinelTLS) {
       (collector) async throws(ConnectionError) in
       let record = try await collector.readSentinel(masterName: name)
-      // Without the setting, no daemon would restore the quorum.
+      // Report the configured quorum of a restricted sentinel, but only if slow nodes are avoided:
+      // otherwise no daemon would restore it.
       if configuration.avoidsSlowNodes, let record, record.restriction != .lifted {
         collector.server.settings["quorum"] = "\(record.quorum)"
         collector.server.quorumRefusal = nil

@@ -65,7 +65,8 @@ package struct FactCollector<Failure: Error> {
   /// Finds the commands of Holdfast and the sentinels that a node lacks or denies.
   package mutating func readCommands() async throws(Failure) {
     let trials = TopologyMonitor.trials(as: user)
-    // Status repeats this, so a user without `ACL DRYRUN` must not cause dozens of errors.
+    // Try one command first. The status check repeats these trials, and a user without `ACL DRYRUN`
+    // would cause dozens of errors each time.
     if case .error(let text) = try await ask([trials[0]])[0], !text.hasSuffix("not found") {
       server.permissionsNotAsked = text
     } else {

@@ -28,7 +28,7 @@ extension TopologyMonitor {
     }
   }
 
-  /// - Parameter peers: The replicas that this one may have to follow after a failover.
+  /// - Parameter peers: The replicas that this node may have to follow after a failover.
   private func check(_ address: NodeAddress, peers: [NodeAddress]) async -> DeploymentFacts.Server {
     var report = DeploymentFacts.Server(address)
     do throws(ConnectionError) {
@@ -79,7 +79,7 @@ extension TopologyMonitor {
     return known.compactMap { $0 }.filter { !foreign.contains($0) }.withoutDuplicates
   }
 
-  /// - Parameter commands: They begin with `INFO`.
+  /// - Parameter commands: The first must be `INFO`.
   private func check(_ address: NodeAddress, _ commands: [[String]]) async
     -> (report: DeploymentFacts.Server, replies: [RESPValue])
   {

@@ -8,7 +8,7 @@ import Synchronization
 final class NodeSampler: Sendable {
   private struct State {
     var detector = SlowNodeDetector()
-    /// The nodes that have a task. It ends once its node is no longer watched.
+    /// The nodes that have a sampling task. The task ends once its node is no longer watched.
     var sampled: Set<NodeAddress> = []
     var activity = AppActivity()
     var requestedUntil = Int64.min
@@ -43,7 +43,8 @@ final class NodeSampler: Sendable {
     var added: Set<NodeAddress> = []
     let commandCount = configuration.commandCount()
     update { state, now in
-      // An idle host can request a fast failover too, so it must know which replica others avoid.
+      // Even an idle host can request a fast failover, so it must know which replica other hosts
+      // avoid.
       let isWanted =
         state.activity.isActive(commandCount: commandCount, at: now) && commandCount > 0
         || configuration.avoidsSlowNodes || now < state.requestedUntil
@@ -71,7 +72,8 @@ final class NodeSampler: Sendable {
       } catch {
         if error.failure != .timedOut { update { $0.detector.interrupted(node, at: $1) } }
       }
-      // A failover closes these connections, and the hosts have more urgent work then.
+      // Back off after a failure: a failover closes these connections, and the hosts then have more
+      // urgent work.
       let pause =
         failureCount == 0
         ? pause(for: node)

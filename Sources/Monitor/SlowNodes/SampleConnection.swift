@@ -7,7 +7,8 @@ import RESP
 
 /// Takes samples of one node. It has its own connection, so that no other query delays them.
 struct SampleConnection {
-  /// An older total would let ordinary commands excuse a stall.
+  /// The maximum age of the last reading of the time spent in commands. Since an older reading,
+  /// ordinary commands would add up to enough time to explain a stall.
   private static let commandTimeAgeMillisecondsMax: Int64 = 5000
 
   private var dialer: Dialer
@@ -55,7 +56,7 @@ struct SampleConnection {
       sample.networkMilliseconds = timing.networkMilliseconds
     }
     let used = replies.last.flatMap(Self.cpuMilliseconds(in:))
-    // A fork or an eviction may get only a part of a busy core.
+    // The CPU time is doubled, because a fork or an eviction may get only a part of a busy core.
     if let used, let cpuMilliseconds {
       sample.workMilliseconds = 2 * max(0, used - cpuMilliseconds)
     }

@@ -22,7 +22,7 @@ extension TopologyMonitor {
         new != .active || configuration.areWritesReplicated()
       else { continue }
       (attempted, retryAt) = (decision, now + Self.restrictionRetryMilliseconds)
-      // The other changes must rest on a current observation.
+      // Only activating a restriction is retried. The other changes need a current observation.
       for _ in 0..<(new == .active ? Self.restrictionAttemptsMax : 1) where !Task.isCancelled {
         do throws(ConnectionError) {
           try await change(sentinel, from: old, to: new, masterName: name)

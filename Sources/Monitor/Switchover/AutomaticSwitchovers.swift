@@ -4,7 +4,8 @@ import RESP
 
 // Performs the moves that `MasterPlacement` decides.
 extension TopologyMonitor {
-  /// A failed check is usually transient, or means that another daemon was faster.
+  /// This many failures are not logged, unless they are final. A failed check is usually transient,
+  /// or means that another daemon was faster.
   private static let quietFailuresMax = 2
   private static let retryMillisecondsMax: Int64 = 30_000
   private static let turnRetryMilliseconds: Int64 = 4000

@@ -5,8 +5,8 @@ import RESP
 // The steps after the request. If any of them fails, Sentinel performs it later.
 //
 // The old master keeps its role until a second sentinel reports the new one. Before that, a failure
-// of the leader or of the selected replica leaves the sentinels with the old master. If it were a
-// replica by then, they would need half a minute to notice.
+// of the leader or of the selected replica leaves the sentinels with the old master. If that node
+// were a replica by then, the sentinels would need half a minute to notice.
 extension SentinelHandover {
   /// What the handover has done to the other replicas.
   private enum Replicas {
@@ -70,7 +70,8 @@ extension SentinelHandover {
   private mutating func awaitPromotion(
     until deadline: ContinuousClock.Instant, _ others: inout Replicas
   ) async throws -> NodeAddress {
-    // A failover that takes longer must not keep a healthy master paused.
+    // Renewals of the pause end here, so that a slow failover does not keep a healthy master
+    // paused.
     let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
     var stuckAt: ContinuousClock.Instant? = .now + Self.stuckTime
     var (link, hasLeaderDied) = (leader, false)
@@ -137,7 +138,8 @@ extension SentinelHandover {
     others = .repointed(chained + (await repoint(to: selected, identity)))
   }
 
-  /// A master that has restarted could erase the replicas. This link ends with its process.
+  /// Points the moved replicas back at the old master, unless it has restarted and could erase
+  /// their data. A restart closes the link to the master, so the check then fails.
   private func giveBack(_ others: inout Replicas) async {
     let moved = others.moved
     others = .givenBack
@@ -195,8 +197,9 @@ extension SentinelHandover {
     return Array(links.values)
   }
 
-  /// Sentinel leaves a node alone that already follows the new master. It would have saved the role
-  /// and disconnected the clients, which is how those that bypass Holdfast notice a failover.
+  /// Saves the old master's new role and disconnects its clients, which is how clients that bypass
+  /// Holdfast notice a failover. Sentinel skips both steps for a node that already follows the new
+  /// master.
   private func completeDemotion() async throws {
     try await Task.sleep(for: Self.drainTime)
     _ = try? await master.ask([

@@ -136,7 +136,8 @@ package struct SentinelHandover: Sendable {
       try? await Task.sleep(for: .milliseconds(HandoverNotice.drainMilliseconds / Self.drainRounds))
       _ = try? await master.ask([["PING"]])
     }
-    // The daemons' fences must also outlast the wait for the replicas.
+    // After a long drain, repeat the notice so that the daemons' fences outlast the wait for the
+    // replicas.
     if now >= end { _ = try? await leader.ask([notice]) }
   }
 
@@ -180,13 +181,14 @@ package struct SentinelHandover: Sendable {
     }
     times.answered(at: now)
     (facts.master, writePause) = (own.node, times)
-    // Another handover has demoted it, and a paused replica would hold up that one's writes.
+    // Another handover has demoted this node. As a paused replica, it would delay the new master's
+    // writes.
     if !own.node.identity.isMaster { _ = try? await master.ask([["CLIENT", "UNPAUSE"]]) }
   }
 
   /// The replicas come last, because a crash of the master shows in their links.
   private mutating func readServers() async throws(FailoverRefusal) {
-    // Only its leader knows about another failover.
+    // Poll every sentinel, because a failover in progress is known only to its leader.
     let polls = await pollOtherSentinels()
     facts.otherSentinels = facts.otherSentinels.map { polls[$0.address] ?? $0 }
     do throws(ConnectionError) {
@@ -215,7 +217,7 @@ package struct SentinelHandover: Sendable {
   private struct Sentinel {
     let link: ServerLink
     let poll: SentinelPoll
-    /// Why it would reject any request for a failover.
+    /// Why this sentinel would reject any request for a failover.
     let denial: String?
 
     init(_ address: NodeAddress, _ site: Site) async throws {

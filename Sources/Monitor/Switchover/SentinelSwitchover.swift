@@ -8,7 +8,8 @@ extension TopologyMonitor {
 
   /// Starts a switchover, and returns the sentinel that leads it.
   ///
-  /// - Parameter allowsLag: Nil to allow it, unless writes may be confirmed without a slow replica.
+  /// - Parameter allowsLag: If nil, lag is allowed unless writes may be confirmed without a slow
+  ///   replica.
   package func commandFailover(allowsLag: Bool?) async throws(FailoverRefusal) -> NodeAddress {
     let isForced = allowsLag ?? !configuration.avoidsSlowNodes
     var handover = try await prepareHandover(isForced ? .forced : .requested)
@@ -22,8 +23,8 @@ extension TopologyMonitor {
     try await prepareHandover(.requested).freeze == .held
   }
 
-  /// How long to wait before a switchover for the shortest pause. Asynchronous writes resume at the
-  /// promotion, so they gain nothing.
+  /// How long to delay a switchover so that writes pause as briefly as possible. Zero for
+  /// asynchronous writes, which resume at the promotion in any case.
   package func switchoverDelayMilliseconds() async -> Int64 {
     let start = Self.nowMilliseconds
     guard configuration.areWritesReplicated(), var handover = try? await prepareHandover(.forced),

@@ -30,7 +30,8 @@ extension ShardHandover {
     else { return }
     let pause = electionAt + Self.checkMilliseconds - Self.now
     try await master.require(["CLIENT", "PAUSE", "\(pause)", "WRITE"])
-    // As before a stop, a refusal would be worse than anything that the other checks prevent.
+    // Use the lenient checks of a node's stop, because a refusal would be worse than anything that
+    // the stricter ones prevent.
     if try await isUnknown(until: electionAt),
       let handover = try? await ShardHandover(next, purpose: .nodeStop)
     {

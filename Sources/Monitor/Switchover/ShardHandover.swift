@@ -96,8 +96,8 @@ package struct ShardHandover: Sendable {
     return info.infoField("cluster_stats_messages_auth-req_sent").flatMap { Int($0) } ?? 0
   }
 
-  /// Just after a failover, the master may not have heard that the successor follows it. It would
-  /// then ignore the request.
+  /// Waits until the master lists the successor as its replica. Just after a failover it may not,
+  /// and would then ignore the request.
   private func awaitMastersKnowledge(by deadline: Int64) async {
     guard let id = await Self.table(of: successor)?.myself?.id else { return }
     let end = min(deadline, Self.now + Self.gossipMilliseconds)

@@ -18,7 +18,7 @@ package struct GuardedHost {
     self.log = log
   }
 
-  /// Returns whether all units pass. Without names, it takes those that are running or enabled.
+  /// Returns whether all units pass. If `names` is empty, checks the running or enabled units.
   package func check(_ names: [String], isOffline: Bool) throws -> Bool {
     try forEachNode(names) { unit in
       guard unit["NeedDaemonReload"] != "yes" else {

@@ -26,7 +26,7 @@ extension NodeGuard {
   /// The last line of a check that passes. Any notes precede it.
   package static let successMessage = "Found no problem."
 
-  /// What the operator should know, although it does not hinder the guard.
+  /// Information for the operator that does not fail the check.
   package var notes: [String] { [DataFiles(of: node).keptNote].compactMap { $0 } }
 
   private static var groupName: String {
@@ -54,11 +54,12 @@ extension NodeGuard {
     ((try? NodeFile.lines(of: path)) ?? []).contains(where: NodeFile.isReplicaOf)
   }
 
-  /// Compares the files, because the running node may not use its new settings yet.
+  /// Checks that the TLS settings of the guard and the node match. It compares their files, because
+  /// the running node may not use its new settings yet.
   private func tlsProblem(_ redis: Settings.Redis) -> String? {
     let hasTLSPort = node.ports.contains(where: \.usesTLS)
     if hasTLSPort, let problem = certificateProblem { return problem }
-    // A tunnel may add or remove TLS.
+    // Skips the comparison if the node is reached through a tunnel, which may add or remove TLS.
     let announced = node[node.isCluster ? "cluster-announce-port" : "replica-announce-port"] ?? "0"
     guard redis.addressMap.isEmpty, ([0] + node.ports.map(\.number)).contains(Int(announced) ?? 0)
     else { return nil }
@@ -87,7 +88,8 @@ extension NodeGuard {
 }
 
 extension Servers {
-  /// A server that is down is no problem of the guard's, while most nodes answer.
+  /// Returns the permission and connection problems on these servers. A server that is down counts
+  /// only if it is a node, and at least half of the nodes fail to answer.
   func problems(at addresses: [NodeAddress], as role: ServerProbe.HandoverRole) async -> [String] {
     let answers: Answers<[String]> = await Answers(of: addresses) {
       if role != .sentinel { _ = try await probe.link(to: $0).report() }

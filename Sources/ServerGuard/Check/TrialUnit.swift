@@ -2,8 +2,8 @@
 
 /// A temporary service that runs one command with the user, environment and sandbox of another.
 struct TrialUnit {
-  /// The beginnings of the settings to copy. Others could harm the running node: when a unit stops,
-  /// systemd deletes its `RuntimeDirectory=` and `PIDFile=`.
+  /// The name prefixes of the settings to copy. Other settings could harm the running node: when a
+  /// unit stops, systemd deletes its `RuntimeDirectory=` and `PIDFile=`.
   private static let copied: [String] = [
     "User", "Group", "SupplementaryGroups", "Environment", "PassEnvironment", "UnsetEnvironment",
     "WorkingDirectory", "RootDirectory", "Private", "Protect", "Restrict", "ReadOnly", "ReadWrite",

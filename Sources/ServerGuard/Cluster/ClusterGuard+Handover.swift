@@ -57,8 +57,9 @@ extension ClusterGuard {
         try await Task.sleep(for: Self.drainTime)
         return .done("Handed over the master role to \(successor).")
       }
-      // A replica that has recently stood for election accepts the command, but cannot stand again.
-      // If it did stand, the voters would refuse the next replica, and so bar that one too.
+      // A replica that has recently started an election accepts the command, but cannot start
+      // another. Try the next replica only if this one has requested no votes. Otherwise the voters
+      // would refuse the next replica, which could then not retry for a while either.
       successors.removeAll { $0 == successor }
       guard !successors.isEmpty, .now < deadline, let requestCount,
         await handover.voteRequestCount() == requestCount

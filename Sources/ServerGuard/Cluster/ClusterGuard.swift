@@ -66,8 +66,9 @@ struct ClusterGuard: GuardedTopology {
     let connection = try await nodes.connect(to: replica)
     try await connection.require(["CLUSTER", "FAILOVER", "FORCE"])
     if !survey.hasMajority {
-      // The failed election raises the epoch. On older servers, a restarted replica has its
-      // master's epoch, which a takeover alone would keep if it is the highest.
+      // The forced election fails without a majority, but raises the epoch. A takeover alone might
+      // not: on older servers, a restarted replica has its master's epoch, and keeps that epoch if
+      // it is the highest.
       try await Task.sleep(for: Self.electionStartTime)
       try await connection.require(["CLUSTER", "FAILOVER", "TAKEOVER"])
     }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 
-/// Finds a starting node's shard and its current master. Any table can be outdated, but the claim
-/// with the highest epoch wins wherever two meet.
+/// Finds a starting node's shard and its current master. Any node table can be outdated, so if two
+/// masters claim a slot, the one with the higher epoch wins.
 struct ClusterStart {
   private let own: ClusterNode
   private let saved: ClusterNodeTable
@@ -72,7 +72,7 @@ struct ClusterStart {
 
   var survey: ClusterSurvey { ClusterSurvey(own: master, saved: saved, tables: running) }
 
-  /// - Parameter answers: Those of ``members`` and ``unattached``.
+  /// - Parameter answers: The answers of ``members`` and ``unattached``.
   func situation(_ answers: [NodeAddress: Peer], timeout: Duration) -> StartSituation {
     var peers: [NodeAddress: Peer] = [:]
     for (address, node) in members {
@@ -82,7 +82,8 @@ struct ClusterStart {
         peers[address] = .foreignGuard(at: address)
       }
     }
-    // A shard of three nodes must not pass for one of two.
+    // Count a silent node of unknown shard as a peer, so that a shard of three nodes is not
+    // mistaken for a shard of two.
     if peers.count < 2, let address = unattached.first(where: { answers[$0]?.silence != nil }) {
       peers[address] = answers[address]
     }
@@ -90,16 +91,19 @@ struct ClusterStart {
     let named = master.id == own.id ? ownAddress : members.first { $1.id == master.id }?.key
     guard let named else { return .decided(.startUnchanged) }
     if let report = peers[named]?.report, report.identity.isMaster {
-      // If its load fails, a cluster cannot elect a replica that has started meanwhile.
+      // If the master fails to load its data, the cluster cannot elect a replica that has started
+      // meanwhile.
       if report.isLoading { return .decided(.wait(.masterStarting(named))) }
-      // The node starts as a master, and learns of its successor only from the cluster's bus.
+      // Wait while a replica still follows this node: the node would start as a master, and learn
+      // of its successor only from the cluster bus.
       let late = members.filter {
         $1.masterID == own.id && peers[$0]?.report?.hasBeenLinked == true
       }
       let verdict = late.keys.distinct.first.map { StartVerdict.wait(.stillFollowed(by: $0)) }
       return .decided(verdict ?? .follow(named), master: report.identity)
     }
-    // If all of its slots were migrated, the node's data is not that master's.
+    // If all of this node's slots were migrated to another shard, its data is unrelated to the data
+    // of their new master.
     let isRelated =
       saved.nodes.first { $0.id == master.id }.map((saved.ownShard + saved.unattached).contains)
       ?? true
@@ -120,7 +124,7 @@ struct ClusterStart {
         ).min()))
   }
 
-  /// The other guards' name for this node, so that all of them break a tie alike.
+  /// The address under which the other guards know this node, so that all guards break a tie alike.
   private var ownAddress: NodeAddress {
     let lines = tables.keys.distinct.flatMap { tables[$0]?.nodes ?? [] } + [own]
     return lines.filter { $0.id == own.id }.compactMap(\.address).first { members[$0] == nil }
@@ -129,7 +133,7 @@ struct ClusterStart {
 }
 
 extension ClusterNodeTable {
-  /// The tables that belong to this one's cluster, in the order of their addresses.
+  /// The tables that belong to the same cluster as this table, in the order of their addresses.
   func related(among tables: [NodeAddress: Self]) -> [Self] {
     let ids = Set(nodes.map(\.id))
     return tables.keys.distinct.compactMap { tables[$0] }

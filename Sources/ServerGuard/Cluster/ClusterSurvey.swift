@@ -3,9 +3,9 @@ import Failover
 
 /// What a cluster's nodes report, and what follows from it for one master.
 struct ClusterSurvey {
-  /// That master.
+  /// The master that the survey is about.
   let own: ClusterNode
-  /// The tables of the nodes that know it.
+  /// The tables of the nodes that know that master.
   let tables: [NodeAddress: ClusterNodeTable]
   /// The nodes by ID. Each node's own line takes precedence.
   private var nodes: [String: ClusterNode] = [:]
@@ -56,8 +56,8 @@ struct ClusterSurvey {
 }
 
 extension ClusterNode {
-  /// Whether its slots all belong to later epochs. That is final, because the highest epoch wins
-  /// wherever the two claims meet.
+  /// Whether masters with higher epochs claim all of this node's slots. That is final, because the
+  /// cluster resolves conflicting claims in favor of the highest epoch.
   func isReplaced(among claims: [ClusterNode]) -> Bool {
     claims.filter { $0.id != id && $0.epoch > epoch }.reduce(slots) { $0.subtracting($1.slots) }
       .isEmpty

@@ -4,8 +4,8 @@ import Failover
 /// The nodes of a cluster that do not answer, and may be running on the other side of a partition.
 ///
 /// `CLUSTER FAILOVER TAKEOVER` gives this side a majority of the masters. If the other side has one
-/// too, it promotes its own replicas. Those win when the sides meet, with their higher epochs, and
-/// all writes since the takeover are lost.
+/// too, it promotes its own replicas. When the partition heals, those replicas win because of their
+/// higher epochs, and all writes since the takeover are lost.
 struct SilentNodes {
   private let masterCount: Int
   private let masters: [ClusterNode]
@@ -16,7 +16,7 @@ struct SilentNodes {
   {
     let related = saved.related(among: running)
     let tables = related + [saved]
-    // The guard's own node is stopped, and does not answer its own table's address.
+    // Includes the guard's own node, which does not answer but is known to be stopped.
     let present = Set(tables.compactMap(\.myself?.id))
     func isSilent(_ node: ClusterNode) -> Bool {
       !present.contains(node.id) && node.address.map(stopped.contains) != true

@@ -33,7 +33,7 @@ struct AppendOnlyLog {
   private var pendingEntries: [Entry] = []
   private var pendingWriteCount: Int64 = 0
   private var isInTransaction = false
-  /// Like the entries, it points into the file that is being read.
+  /// The name points into the file that is being read, as the keys in `pendingEntries` do.
   private var lastKey: (database: Int64, name: UnsafeRawBufferPointer)?
 
   var history: WriteHistory? {
@@ -67,7 +67,7 @@ struct AppendOnlyLog {
       guard let expiry = Self.number(command.last), expiry > 0 else { break }
       let mark = expiry - StampKey.lifetimeMilliseconds
       pendingEntries.append(.mark(mark, database: database, key: command.second))
-    // Only the members that count stamps contain a colon.
+    // A member without a colon is a daemon's registration. The others count stamps.
     case 4
     where command.isNamed("ZADD") && !command.last.contains(UInt8(ascii: ":"))
       && StampKey.matches(bytes: command.second):

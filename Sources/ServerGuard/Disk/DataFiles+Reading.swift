@@ -34,7 +34,8 @@ extension DataFiles {
 
   /// Reads the commands since the last rewrite or, if they have no time mark, the snapshot.
   ///
-  /// - Parameter verifiesSnapshots: Whether to compute checksums, which only pays after a failure.
+  /// - Parameter verifiesSnapshots: Whether to compute checksums, which is worth the time only
+  ///   after a failed start.
   func read(verifiesSnapshots: Bool = false) -> Contents {
     if node.isAppendOnly, let damage = manifest.damage { return Contents(damage: damage) }
     var (log, damages) = (AppendOnlyLog(), [FileDamage]())

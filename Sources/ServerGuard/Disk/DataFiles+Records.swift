@@ -5,7 +5,8 @@ import Setup
 
 // What one run of the guard leaves for the next one, in the data directory.
 extension DataFiles {
-  /// An empty file, whose time identifies the snapshot that follows as the final one.
+  /// An empty file that is written before a stop. Its modification time identifies the next
+  /// snapshot as the one saved at shutdown.
   var stopRecordPath: String { node.inDataDirectory("holdfast-stopping-\(node.port)") }
 
   private var startRecordPath: String { node.inDataDirectory("holdfast-starting-\(node.port)") }

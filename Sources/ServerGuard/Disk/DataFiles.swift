@@ -6,7 +6,8 @@ struct DataFiles {
   /// A snapshot of a new node has about 90 bytes. A node that has replicated also saves its
   /// replication ID, which adds over 70 bytes.
   static let emptyBytesMax = 128
-  /// A later save is a periodic one of a node that did not stop after all.
+  /// The longest time from the stop record to the shutdown's snapshot. A later snapshot is a
+  /// periodic one, from a node that did not stop after all.
   private static let stopMillisecondsMax: Int64 = 60_000
 
   let node: NodeFile

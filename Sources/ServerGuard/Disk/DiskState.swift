@@ -34,7 +34,7 @@ struct DiskState: Equatable, Sendable {
   private static let contactMargin = Duration.seconds(2)
 
   var content: Content
-  /// Known if a snapshot has the same data.
+  /// The replication position, which is known only if a snapshot has the same data.
   var position: Position?
   /// When the data last changed, in milliseconds since 1970 on this host's clock.
   var modified: Int64 = 0

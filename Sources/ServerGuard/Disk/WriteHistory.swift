@@ -13,14 +13,14 @@ enum DataOrder {
 ///
 /// Append-only files have no replication offset. But exactly-once writes renew the TTL of their
 /// stamp key, and Redis replicates and saves that as an absolute time on the master's clock. Each
-/// such time, less the TTL, is a *time mark*, and is the same on every node that has it.
+/// such time, minus the TTL, is a *time mark*, and is the same on every node that has it.
 struct WriteHistory: Equatable, Sendable {
   static let marksMax = 8192
 
   /// In milliseconds since 1970, and in the order of writing.
   var marks: [Int64]
   /// The last mark that is, or may be, from a daemon's registration. Daemons register as soon as
-  /// they use a new master, so this takes the place of an epoch.
+  /// they use a new master, so this mark serves as an epoch.
   var lastRegistration: Int64
   /// How many writes follow the last mark; nil if that mark is from a snapshot.
   var laterWriteCount: Int64?
@@ -40,7 +40,8 @@ struct WriteHistory: Equatable, Sendable {
     }
     if extends(other.last) != other.extends(last) { return extends(other.last) ? .newer : .older }
     guard lacks(other.last), other.lacks(last) else { return DataOrder(last, other.last) }
-    // The histories have diverged. A replaced master can have written later than its successor.
+    // The histories have diverged. Registrations decide first, because a replaced master can have
+    // written later than its successor.
     let order = DataOrder(registration(unknownTo: other), other.registration(unknownTo: self))
     return order == .same ? DataOrder(last, other.last) : order
   }

@@ -17,7 +17,7 @@ extension SentinelGuard {
       let ids: [String] = survey.polls.filter { $0.master == master }.compactMap(\.record?.runID)
       let endpoints = file.localEndpoints(usesTLS: usesTLS)
       let direct = await nodes.bypassingDNS(for: master, through: endpoints) {
-        // During a failover, the leader still has the old master's ID.
+        // Every sentinel must agree, because a failover's leader still has the old master's ID.
         let node = try await $0.probe.link(to: master).report().identity
         return node.isMaster && ids.allSatisfy { $0 == node.runID } && !ids.isEmpty
       }

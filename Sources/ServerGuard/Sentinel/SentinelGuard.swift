@@ -32,7 +32,8 @@ struct SentinelGuard: GuardedTopology {
     ).situation
   }
 
-  /// After an election without a candidate, Sentinel itself would wait twice `failover-timeout`.
+  /// Forces a failover, because after an election that found no candidate, Sentinel would wait
+  /// twice `failover-timeout` before it tries again.
   func promote(_ replica: NodeAddress, replacing master: NodeAddress) async throws {
     var failure = "no sentinel can promote \(replica) yet"
     var survey = await survey()

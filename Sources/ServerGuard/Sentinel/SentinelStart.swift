@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 
-/// Places a starting node in the group that the sentinels monitor.
+/// Decides how a starting node relates to the group that the sentinels monitor.
 struct SentinelStart {
   /// With `master-reboot-down-after-period`, Sentinel may replace a master that has just started.
   private static let masterUptimeMillisecondsMin: Int64 = 3000
@@ -58,7 +58,8 @@ struct SentinelStart {
         ?? .decided(.follow(master), master: report.identity)
     }
     if let own = ownAddresses.first { return .masterless(shard(own: own, master: master)) }
-    // Sentinel cannot elect a node that it does not list, but cannot repoint it either.
+    // The sentinels do not list this node, so they can neither elect it nor point it at a new
+    // master.
     return configuredMaster != nil && (!wasGuarded || peers[master]?.isUnreadable == true)
       ? .decided(.startUnchanged) : wait(.masterNotRunning(master))
   }
@@ -74,7 +75,8 @@ struct SentinelStart {
       let isNew = !disk.hasData && !wasGuarded && ports.contains(master.port)
       return sharesHistory || hasVacancy && wasGuarded || isNew
     }
-    // Otherwise it may be a deliberate replica of a replica, which must not become electable.
+    // Without this evidence, the node may be a deliberate replica of a replica, which must not
+    // become electable.
     return hasVacancy && listed.contains(configuredMaster)
       || sharesHistory && !listed.contains(configuredMaster)
         && peers[configuredMaster]?.report == nil
@@ -97,7 +99,7 @@ struct SentinelStart {
     let (records, listed) = (survey.polls.compactMap(\.record), survey.nodes)
     let replicas = survey.polls.flatMap { $0.replicas ?? [] }
     let timeout = Duration.milliseconds(records.map(\.downAfterMilliseconds).max() ?? 0)
-    // A sentinel that has never seen the master counts from its own start.
+    // A sentinel that has never seen the master measures the silence from its own start.
     let silence = survey.polls.filter { $0.master == master && $0.record?.runID != nil }
       .compactMap(\.record?.silentMilliseconds).min()
     return MasterlessShard(

@@ -43,8 +43,8 @@ struct SentinelSurvey {
 
   var nodes: [NodeAddress] { (replicas + polls.compactMap(\.master)).distinct }
 
-  /// Says which sentinels list a node under which addresses. Two guards of one group share a
-  /// sentinel, because each needs a majority.
+  /// One entry for each sentinel and each of a node's addresses. Two guards of the same group have
+  /// a sentinel in common, because each needs answers from a majority.
   func listings(of addresses: [NodeAddress], masterName: String) -> [String] {
     polls.flatMap { poll in addresses.map { "\(poll.id) \(masterName) \($0)" } }
   }

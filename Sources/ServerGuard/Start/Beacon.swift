@@ -11,13 +11,13 @@ struct Beacon: Equatable, Sendable {
     case reading
     /// The node's data can be compared.
     case ready
-    /// The node cannot load its data, and stays closed until another one is the master.
+    /// The node cannot load its data, and does not start until another node is the master.
     case yielding
   }
 
   static let command = GuardMark.beaconCommand
 
-  /// Other guards receive only its defect unless the stage is `ready`.
+  /// Unless the stage is `ready`, other guards receive only the disk's defect.
   let disk: DiskState
   var stage = Stage.ready
   /// On a cluster, the shard's lines of `nodes.conf`.

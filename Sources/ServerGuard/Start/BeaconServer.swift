@@ -13,7 +13,7 @@ final class BeaconServer {
 
   /// Can be called repeatedly, for example until an address is assigned to the host.
   ///
-  /// - Parameter lifetime: After this time, the node is silent until the next call.
+  /// - Parameter lifetime: After this time, the guard stops answering until the next call.
   func serve(_ beacon: Beacon, for node: NodeFile, lifetime: Duration? = nil) async throws {
     var bytes: [UInt8] = []
     bytes.write(beacon.reply, .two)

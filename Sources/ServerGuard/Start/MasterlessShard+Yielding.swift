@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 
-// A node that cannot load its data yields: it stays closed until the shard has a master, and the
-// others count it as missing. Their own rules decide whether they can start without it.
+// A node that cannot load its data yields: it does not start until the shard has a master, and the
+// other guards count it as missing. They decide whether their nodes can start without it.
 extension MasterlessShard {
-  /// A node that could still be compared yields only to nodes that can replace it. Otherwise it
-  /// keeps trying, because its failure may be transient and its data may be needed.
+  /// A node whose damaged files can still be compared yields only if other nodes can replace it.
+  /// Otherwise it keeps trying to start, because its failure may be transient and its data may be
+  /// needed.
   func mustYield(_ disk: DiskState, _ timer: SilenceTimer, hasYielded: Bool) -> Bool {
     guard disk.defect == .cannotLoad else { return disk.defect == .cannotRead }
-    // A substitute is silent for a moment while it starts.
+    // Keep yielding through the brief silence of a substitute that is starting.
     let isSettling = hasYielded && !timer.exceedsGap
     return timer.limit != nil && (hasSubstitutes(for: disk) || isSettling)
   }
@@ -24,7 +25,8 @@ extension MasterlessShard {
     return .promote(replica, replacing: master)
   }
 
-  /// Two intact copies have every acknowledged write. A single one must prove that it has.
+  /// Whether the other nodes can replace this one. Two intact copies together have every
+  /// acknowledged write. A single copy must be provably up to date.
   private func hasSubstitutes(for disk: DiskState) -> Bool {
     let others = promotable.compactMap { peers[$0] }
     guard !others.isEmpty, others.allSatisfy(isIntact) else { return false }
@@ -33,7 +35,7 @@ extension MasterlessShard {
       return others[0].report?.isSuccessor == true
         || disks.contains { [.same, .newer].contains($0.order(to: disk)) }
     }
-    // A cluster's replicas do not choose a successor without proof.
+    // In a cluster, the replicas choose a successor only if their data can be compared.
     return electsRestartedReplicas || own != master
       || disks.dropFirst().allSatisfy { $0.order(to: disks[0]) != nil }
   }

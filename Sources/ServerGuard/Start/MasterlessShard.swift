@@ -4,11 +4,12 @@ import Failover
 /// A shard whose master is not running, as one of its starting nodes sees it.
 ///
 /// The servers can elect a running replica however old its data is. So **only the node with the
-/// newest data starts**, and the others stay closed until it is the master. For the same reason,
-/// a node never waits while an older one could be elected. The conditions are named after the rules
-/// under "Before a start" in `guides/guard.md`.
+/// newest data starts**, and the others wait until it is the master. For the same reason, a node
+/// never waits while an older one could be elected. The conditions are named after the rules under
+/// "Before a start" in `guides/guard.md`.
 struct MasterlessShard {
-  /// An append-only file has a write after this time, including the error of the replicas' reports.
+  /// The time within which a write reaches the append-only file, plus a margin for the imprecision
+  /// of the replicas' reports.
   private static let syncTime = Duration.seconds(4)
 
   let own: NodeAddress
@@ -38,15 +39,16 @@ struct MasterlessShard {
   var silent: [NodeAddress] { nodes(where: \.isMissing) }
   var promotable: [NodeAddress] { nodes { _ in true }.filter { !unpromotable.contains($0) } }
   private var isMasterYielding: Bool { peers[master]?.isYielding == true }
-  /// These nodes are only slow. Their own guards limit the wait, by falling silent.
+  /// The nodes whose guards are still reading their files. Waiting for them needs no timeout,
+  /// because a guard that takes too long stops answering.
   private var reading: [NodeAddress] { nodes { $0.beacon?.stage == .reading } }
 
   func beacon(_ disk: DiskState, _ stage: Beacon.Stage) -> Beacon {
     Beacon(disk: disk, stage: stage, clusterNodes: clusterNodes, listings: listings)
   }
 
-  /// Whether the guard may serve its ``Beacon``. Daemons start a fast failover to a replica that
-  /// has stayed up only while the stopped nodes refuse connections.
+  /// Whether the guard may serve its ``Beacon``. If a replica has stayed up, the guard delays that,
+  /// because daemons start a fast failover only while the stopped nodes refuse connections.
   func mayListen(after wait: Duration) -> Bool {
     nodes { $0.report?.hasBeenLinked == true }.isEmpty || wait >= electionTime / 2
   }
@@ -54,7 +56,8 @@ struct MasterlessShard {
   /// - Parameter timeout: After how long the servers mark a master as down.
   static func electionTime(timeout: Duration) -> Duration { timeout * 2 + .seconds(2) }
 
-  /// Covers a successor whose mark cannot be written or read.
+  /// Treats a running node as the successor, in case the mark in its process title cannot be
+  /// written or read.
   mutating func expect(successor node: NodeAddress) {
     guard var report = peers[node]?.report, report.hasData else { return }
     report.markAsSuccessor()
@@ -75,7 +78,7 @@ struct MasterlessShard {
     if startsWithoutComparison(disk) { return .follow(master) }
     let ahead = nodes { $0.report.map { mayBeAhead($0, of: disk, now: now) } == true }
     let candidates = ahead.filter { !unpromotable.contains($0) }
-    // No failover would end a wait for the other replicas.
+    // No failover would end a wait for an unpromotable replica, so only the master waits for one.
     let waitsForUnpromotable = own == master && !(disk.isRecent && timer.hasExpired)
     let awaited = waitsForUnpromotable ? ahead : candidates
     if let replica = awaited.first {
@@ -96,7 +99,8 @@ struct MasterlessShard {
       .filter { !unpromotable.contains($0) }
   }
 
-  /// A replica has nothing to protect, cannot be elected, or has a master that is running.
+  /// Whether this node is a replica that can start immediately: it has no persistence, it cannot be
+  /// elected, or its master is running.
   func startsWithoutComparison(_ disk: DiskState) -> Bool {
     own != master
       && (disk.content == .unused || unpromotable.contains(own)
@@ -107,13 +111,15 @@ struct MasterlessShard {
     peers.count > 1 && peers.values.allSatisfy { $0.report?.hasBeenLinked == true }
   }
 
-  /// A master that has outlived a replica's link has saved all that it sent.
+  /// Whether this master kept running long enough after a replica lost its link to have saved
+  /// everything that it sent to that replica.
   private func hasOutlivedLink(of node: NodeReport, _ disk: DiskState) -> Bool {
     guard own == master, disk.isRecent, node.hasBeenLinked, let masterSilence else { return false }
     return node.timeSinceContact ?? .zero >= masterSilence + Self.syncTime
   }
 
-  /// Each acknowledged write is on two nodes, so the others have it if only one is missing.
+  /// Whether at most one copy of the data is missing. Each acknowledged write is on two nodes, so
+  /// the remaining copies then have it.
   private func hasQuorum(_ disk: DiskState) -> Bool {
     // A single replica may lack writes that its damaged master still has.
     if promotable == [master], peers[master]?.beacon?.disk.defect == .cannotRead { return false }
@@ -123,18 +129,20 @@ struct MasterlessShard {
 
   private func mayBeAhead(_ node: NodeReport, of disk: DiskState, now: Int64) -> Bool {
     var node = node
-    // If every replica has stayed up, one has all acknowledged writes. A failover is then faster
-    // than loading a master that has only a few unacknowledged ones more.
+    // If every replica has stayed up, one of them has all acknowledged writes. A failover is then
+    // faster than loading the master, whose only extra writes are unacknowledged.
     if haveAllReplicasStayedUp { node.timeMark = nil }
     if disk.isAhead(of: node, now: now) || hasOutlivedLink(of: node, disk) { return false }
-    // An equal replica takes over sooner than the master loads, unless no election is coming.
+    // A replica with the same data can take over before the master has loaded, so the master wins a
+    // tie only if the time for an election has passed.
     let position = DiskState.Position(
       replicationID: node.identity.replicationID, offset: node.identity.offset)
     let masterWinsTie =
       own == master && disk.position == position && node.linkDownTime >= electionTime
     if masterWinsTie { return false }
     if node.hasBeenLinked || node.isSuccessor { return true }
-    // The node has nothing from this master's last run, but that can still be more than the disk.
+    // The replica has nothing from this master's last run, but may still be ahead of an outdated
+    // disk.
     let isMasterDiskOutdated = own == master && !disk.isRecent
     return isMasterDiskOutdated && (node.hasReplicated || disk.content == .empty && node.hasData)
   }
@@ -143,10 +151,11 @@ struct MasterlessShard {
   func promotion(among ahead: [NodeAddress], _ disk: DiskState, _ timer: SilenceTimer)
     -> NodeAddress?
   {
-    // One guard acts: the master's, or else the first of those that wait.
+    // Only one guard promotes: the master's if it is waiting, or else the first waiting guard.
     let waiting = (nodes { $0.disk != nil } + [own]).distinct
-    // Without a vote, a silent master may still be running. Time marks show that its writes need
-    // a replica, so that it acknowledges none.
+    // Unless enough servers answer, a silent master may still be running. Replacing it is safe if
+    // the disk has time marks: they show that writes need a replica, so an isolated master
+    // acknowledges none.
     let mayReplaceSilent = isMasterMarkedDown && (isMasterConfirmed || disk.history != nil)
     let mayReplaceMaster = mayReplaceSilent || isMasterYielding
     let isResponsible =
@@ -172,7 +181,8 @@ struct MasterlessShard {
   ) -> StartVerdict {
     if isFailingOver { return .wait(.failoverInProgress) }
     if let node = nodes(where: \.isUnreadable).first { return wait(for: node, isLimited: false) }
-    // After a failure, the others need time to answer before this node knows whether to yield.
+    // After a failed start, the other guards need time to answer before this node knows whether to
+    // yield.
     if disk.defect != nil, !timer.exceedsGap { return .wait(.comparing) }
     let hasStoppedCleanly = disk.content == .complete
     let hiddenReplicaMayBeAhead =
@@ -208,8 +218,8 @@ struct MasterlessShard {
     let isMasterWaitingWithData = masterDisk?.hasData == true
     let masterStartsFirst = !beatsMaster(disk) || isMasterWaitingWithData && !electable.isEmpty
     if masterStartsFirst { return .wait(.masterStarting(master)) }
-    // A node that has started unchecked must not be the only candidate. If it has an older guard,
-    // the master may have one too, which waits for this node.
+    // A replica that has started unchecked must not be the only candidate. If its guard is an older
+    // version, the master's guard may be too, and would wait for this node.
     let unchecked = nodes { $0.isUnreadable || $0.report?.hasBeenLinked == false }
     let outdatedReplicaCouldBeElected =
       !isMasterWaitingWithData && !unpromotable.isSuperset(of: unchecked)
@@ -222,7 +232,8 @@ struct MasterlessShard {
     let needsMoreNodes = !hasQuorum(disk) && !isNewerThanCurrentMaster
     if needsMoreNodes, let node = silent.first { return wait(for: node, isLimited: false) }
     let rivals = peers.compactMapValues(\.disk).filter { $0 != master && beatsMaster($1) }
-    // Without proof, the files' times beat Sentinel's arbitrary choice. A cluster makes none.
+    // If the data cannot be compared, the files' modification times are still better than
+    // Sentinel's arbitrary choice. A cluster makes no such choice, so the node can wait.
     let needsProof = !electsRestartedReplicas && masterDisk == nil
     if needsProof,
       let rival = rivals.filter({ disk.order(to: $1) == nil }).keys.distinct.first
@@ -238,7 +249,8 @@ struct MasterlessShard {
     let isMasterStopped = masterDisk != nil || isMasterYielding || isMasterMarkedDown
     guard isMasterStopped else { return .wait(.masterReachableByOthers(master)) }
     guard timer.exceedsGap else { return .wait(.comparing) }
-    // A single replica was compared with no other node, so a returning master outranks it.
+    // A lone replica was compared with no other node, so it does not start as the successor, and a
+    // returning master takes precedence.
     let hasPromoter = !nodes { $0.disk != nil }.isEmpty || isMasterYielding
     return hasPromoter ? .startAsSuccessor(of: master) : .follow(master)
   }

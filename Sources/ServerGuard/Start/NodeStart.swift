@@ -22,7 +22,8 @@ final class NodeStart {
   private let failedStarts: StartRecord?
   private var isListening = false
   private var isYielding = false
-  /// The stopped master of a waiting replica, which the override makes its successor.
+  /// The stopped master that this replica is waiting for. If the operator overrides the wait, the
+  /// replica becomes that master's successor.
   private var awaitedMaster: NodeAddress?
   private var newestPeer: MasterlessShard.NewestPeer?
   private var hasWaited = false
@@ -107,7 +108,7 @@ final class NodeStart {
     }
   }
 
-  /// A repair gives the node a new chance.
+  /// The failed starts with these files. Those from before a repair of the files do not count.
   private func failures(of files: DataFiles) -> StartRecord? {
     failedStarts?.fingerprint == files.fingerprint ? failedStarts : nil
   }
@@ -138,7 +139,7 @@ final class NodeStart {
   ) async {
     isListening = isListening || shard.mayListen(after: began.duration(to: .now))
     guard isListening else { return }
-    // The others wait for a reading guard, so one whose disk hangs must fall silent.
+    // Other guards wait for one that is reading, so it must stop answering if its disk hangs.
     let lifetime: Duration? =
       stage == .reading
       ? Self.readingTime + .seconds(files.byteCount / Self.readBytesPerSecondMin) : nil
@@ -195,7 +196,7 @@ final class NodeStart {
     return .done("Starting as a replica without any check: \(reason)")
   }
 
-  /// A cluster repoints its nodes itself.
+  /// In a cluster, nodes find their new master by themselves.
   private func follow(_ master: NodeAddress, _ node: NodeFile) throws {
     guard !node.isCluster, !node.follows(master) else { return }
     do {

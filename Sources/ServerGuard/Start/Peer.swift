@@ -4,13 +4,14 @@ import Failover
 /// Another node, as a starting node's guard sees it.
 enum Peer: Sendable {
   case running(NodeReport)
-  /// Its guard is holding it back.
+  /// The node's guard is delaying its start.
   case waiting(Beacon)
   /// Redis runs, but does not report its state. The text names the node and the failure.
   case unreadable(String)
   case silent(String)
 
-  /// Another deployment's guard says nothing about the node that is expected at its address.
+  /// A guard of another deployment counts as silent, because it knows nothing about the node that
+  /// is expected at this address.
   static func foreignGuard(at address: NodeAddress) -> Self {
     .silent("\(address) does not answer (a guard of another deployment has that address)")
   }

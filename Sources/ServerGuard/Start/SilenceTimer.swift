@@ -10,7 +10,7 @@ struct SilenceTimer {
   let limit: Duration?
   private(set) var elapsed = Duration.zero
   private var current: (silent: [NodeAddress], isConfirmed: Bool, since: Duration)?
-  /// The only missing node has said that it will not start.
+  /// The only missing node has reported that it will not start.
   private var isWaitFutile = false
 
   init(limit: Duration?) { self.limit = limit }
@@ -20,7 +20,8 @@ struct SilenceTimer {
 
   mutating func observe(_ situation: StartSituation, at now: Duration) {
     guard case .masterless(let shard) = situation else { return self = Self(limit: limit) }
-    // A host that confirms the master has just booted, and its own node may be about to answer.
+    // Also restart the timer when the master becomes confirmed: the host that confirms it has just
+    // booted, and that host's node may be about to answer.
     if current?.silent != shard.silent
       || shard.silent.count > 1 && current?.isConfirmed != shard.isMasterConfirmed
     {

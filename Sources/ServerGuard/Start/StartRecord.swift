@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// A node's consecutive starts that have not come up, as far as is known.
+/// A node's consecutive starts that are not known to have succeeded.
 ///
 /// The guard exits before Redis starts, so only its next run can judge a start: it has failed if
-/// the guard runs again soon, or if Redis has written nothing. That needs no knowledge of the
-/// cause.
+/// the guard runs again soon, or if Redis has written nothing. This works whatever the cause of the
+/// failure.
 struct StartRecord: Equatable {
-  /// A shorter run is no success, and a shorter series of failures may be transient.
+  /// A run shorter than this counts as failed, and a shorter series of failures may be transient.
   private static let settlingMilliseconds: Int64 = 10_000
-  /// A node that has run for longer has served, even if it has had nothing to save.
+  /// A node that has run for longer than this has started successfully, even if it has saved
+  /// nothing.
   private static let loadMillisecondsMax: Int64 = 1_800_000
 
   private(set) var count: Int64 = 1
@@ -24,7 +25,7 @@ struct StartRecord: Equatable {
     (last, self.fingerprint) = (now, fingerprint)
   }
 
-  /// Returns the failed starts as of the guard's next run; nil if the last start came up, or if a
+  /// Returns the failed starts as of the guard's next run; nil if the last start succeeded, or if a
   /// reboot may have interrupted it.
   func failures(at now: Int64, fingerprint: Int64, bootedAt boot: Int64) -> Self? {
     let limit =
@@ -35,7 +36,8 @@ struct StartRecord: Equatable {
     return failures
   }
 
-  /// For the result of ``failures(at:fingerprint:bootedAt:)``.
+  /// Whether the failures have lasted too long to be transient. Valid only for a result of
+  /// ``failures(at:fingerprint:bootedAt:)``.
   var isPersistent: Bool { count > 1 && last - first >= Self.settlingMilliseconds }
 
   var text: String { "\(count) \(first) \(last) \(fingerprint)" }

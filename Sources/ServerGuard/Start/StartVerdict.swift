@@ -72,7 +72,7 @@ enum WaitReason: Equatable, CustomStringConvertible {
 
 /// What a topology's servers imply for a node's start.
 enum StartSituation {
-  /// The identity is that of the running master, if there is one.
+  /// `master` is the identity of the running master, if there is one.
   case decided(StartVerdict, master: NodeIdentity? = nil)
   case masterless(MasterlessShard)
 }

@@ -2,7 +2,7 @@
 import Doctor
 import Failover
 
-// Each host's first files.
+// Builds the initial files of each host.
 extension Blueprint {
   package static let appDirectory = "app"
 

@@ -22,7 +22,8 @@ struct Certificates {
     }
   }
 
-  /// In reverse order of their names, so that a private CA is saved before anything relies on it.
+  /// The files in reverse order of their names, so that a private CA is saved before any file that
+  /// relies on it.
   var output: [OutputFile] {
     files.sorted { $0.key > $1.key }.map { .init(path: "\(Self.directoryName)/\($0)", text: $1) }
   }
@@ -35,7 +36,8 @@ struct Certificates {
     files["\(host).key"] = bundle.files[HostBundle.keyPath]
   }
 
-  /// Adds only what is missing from a backup, so that an old one undoes no renewal.
+  /// Adds files from a backup, but only the missing ones, so that an old backup cannot undo a
+  /// renewal.
   ///
   /// - Returns: What the operator must still do, if anything.
   mutating func complete(for hosts: [String], from backup: String?) throws -> String? {
@@ -49,7 +51,8 @@ struct Certificates {
     let issuer = try found["\(Self.authority).pem"] ?? FileTree.read("\(backup)/\(Self.trusted)")
     files.merge(found) { own, _ in own }
     guard files[Self.trusted]?.contains(issuer) == false else { return nil }
-    // It may have been retired because its key had leaked.
+    // Trust this CA again only if a host needs a certificate: the CA may have been retired because
+    // its key had leaked.
     guard let missing else {
       throw SetupError("The hosts do not trust the CA in \(backup). Omit --certificates. \(guide)")
     }

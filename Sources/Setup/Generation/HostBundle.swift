@@ -60,8 +60,8 @@ struct HostBundle {
         file.set("sentinel auth-pass", "\(Blueprint.masterName) \(used(.sentinel))")
         file.set("sentinel sentinel-pass", used(.sentinelAdmin))
         file.set("requirepass", used(.sentinelAdmin))
-        // Only this line can hold two passwords. It also overrides `requirepass`, and a sentinel
-        // adds it when it rewrites its file.
+        // Only a `user default` line can hold two passwords. That line also overrides
+        // `requirepass`, and a sentinel adds it when it rewrites its file.
         if manifest.newestGeneration > 0, file.lines(of: "user default").isEmpty {
           file.set("user default", "on ~* &* +@all")
         }

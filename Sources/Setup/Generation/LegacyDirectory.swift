@@ -40,7 +40,8 @@ enum LegacyDirectory {
 
   static func keep(_ bundle: HostBundle, in manifest: Manifest, at path: String) throws(SetupError)
   {
-    // A running server must not be restarted for `supervised`, which its unit has evidently set.
+    // Record `supervised` as already installed, so that a running server is not restarted for it.
+    // The server's unit has evidently set it.
     for (name, text) in supervised(bundle, in: manifest).files {
       let copy = "\(path)/\(bundle.name)/\(originals)\(name)"
       if !FileTree.exists(copy) { try FileTree.write(text, to: copy) }

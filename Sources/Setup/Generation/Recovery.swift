@@ -71,7 +71,8 @@ struct Recovery {
         bundle = try self.bundle(of: record)
       } else if let host {
         bundle = try substitute(for: host)
-        // A replacement only joins, so it never starts with the other server's role or node IDs.
+        // Marked as a replacement, the host only joins the deployment, and never starts with the
+        // role or node IDs of the server whose files it copies.
         directory.manifest.replaced = (directory.manifest.replaced + [host]).withoutDuplicates
       } else {
         bundle = try defaultAppBundle()
@@ -104,7 +105,7 @@ struct Recovery {
   private func substitute(for host: String) throws(SetupError) -> HostBundle {
     var bundle = try bundle(of: newestServer)
     (bundle.files[HostBundle.certificatePath], bundle.files[HostBundle.keyPath]) = (nil, nil)
-    // Swaps the two addresses. The placeholder must look like one of their family.
+    // Swaps the two addresses. The placeholder must look like an address of the same IP version.
     let (donor, placeholder) = (bundle.name, randomToken() + (host.contains(":") ? ":0" : ""))
     for (old, new) in [(host, placeholder), (donor, host), (placeholder, donor)] {
       bundle.replace(address: old, with: new)

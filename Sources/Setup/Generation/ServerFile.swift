@@ -41,7 +41,8 @@ struct ServerFile {
     if let index { lines[index] = line } else { lines += ["", line] }
   }
 
-  /// Puts the new lines last, where they also override the directive's other names.
+  /// Replaces all of a key's lines. The new lines go last, so that they also override the
+  /// directive's aliases.
   mutating func replace(_ key: String, with new: [String]) {
     lines = lines.filter { Self.key($0) != key } + new
   }

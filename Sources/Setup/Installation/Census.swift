@@ -15,7 +15,8 @@ struct Census {
 
   /// How a blank host starts.
   enum Entry: Equatable {
-    /// With the generated roles. The guard holds an empty master until its replicas have answered.
+    /// With the generated roles. The guard delays an empty master's start until its replicas have
+    /// answered.
     case first
     /// As replicas of these masters, one for each shard.
     case join([NodeAddress])
@@ -138,7 +139,7 @@ struct Census {
     let live = Set(answers.values.compactMap(\.table?.myself?.id))
     for (address, answer) in answers {
       for node in answer.table?.nodes ?? [] where node.slots.isEmpty && !live.contains(node.id) {
-        // A node loses its address when another one answers there.
+        // The cluster lists a node without an address once another node answers at that address.
         let isReplaced = node.address.map {
           manifest.retired.contains($0.host) || answers[$0] != nil
         }

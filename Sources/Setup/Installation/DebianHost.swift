@@ -121,7 +121,7 @@ struct DebianHost {
       ? try withCopy(of: path, PreviousSettings.init(file:)) : PreviousSettings()
   }
 
-  /// Other readers get a private copy, because they would follow any link.
+  /// Calls `body` with the path of a private copy, for readers that would follow any symbolic link.
   private func withCopy<Value>(of path: String, _ body: (String) throws -> Value) throws -> Value {
     let copy = "\(InstallRecord.root)/copy"
     try FileTree.write(FileTree.read(path), to: copy)

@@ -4,8 +4,8 @@ import Monitor
 import RESP
 import Settings
 
-/// Reaches a generated deployment's servers: as their administrator from a server's subdirectory,
-/// and as the daemon from that of the app hosts.
+/// Connects to a generated deployment's servers. With a server's manifest it logs in as the
+/// administrator, and with the app hosts' manifest as the daemon.
 struct DeploymentClient {
   /// Redis does not show which password a client used, so each app host records its generation.
   private static let receiptPrefix = "holdfast:passwords:"
@@ -58,7 +58,7 @@ struct DeploymentClient {
     }
   }
 
-  /// Whether a server has dropped this generation.
+  /// Whether a server no longer accepts this generation of passwords.
   func isRejected(generation: Int) async -> Bool {
     var earlier = self
     earlier.manifest.passwords = manifest.passwords.mapValues { [$0[generation]] }

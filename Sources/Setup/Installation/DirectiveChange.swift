@@ -20,7 +20,8 @@ struct DirectiveChange {
   let key: String
   /// Empty if the directive was removed.
   private let lines: [String]
-  /// Set for a user whose earlier rules still hold, so that grants made on the host stay too.
+  /// Set if the change keeps all of a user's earlier rules. The user is then updated instead of
+  /// replaced, so that grants made on the host stay.
   private var addition: (user: String, passwords: [String], rules: [String])?
 
   static func between(_ old: ServerFile, _ new: ServerFile) throws(SetupError) -> [DirectiveChange]

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// A host's copy of what was installed on it, which tells the generated directory's changes from
-/// those of the servers and the operator.
+/// A host's copy of what was installed on it. It distinguishes changes in the generated directory
+/// from edits by the servers and the operator.
 struct InstallRecord {
   static let root = "/var/lib/holdfast-install"
   private static let unfinishedMark = "/unfinished"

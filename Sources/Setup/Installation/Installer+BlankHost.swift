@@ -41,7 +41,7 @@ extension Installer {
     try await finish(at: stage, masters: census.masters)
   }
 
-  /// Waits for the failover if this host replaces a master's.
+  /// Waits for the failover if this host replaces one that ran a master.
   private func censusForNewServer(at own: String) async throws -> Census {
     try host.requireNoUntrustedLinks(in: bundle.files.keys)
     try host.requireNoData()
@@ -73,8 +73,8 @@ extension HostBundle {
       copy[.packaged].set("replicaof", "\(master.host) \(master.port)")
       copy[.sentinel].set("sentinel monitor", "\(name) \(master.host) \(master.port) \(quorum)")
     } else {
-      // The other hosts may only be unreachable. If a sentinel lists all nodes, the guard starts an
-      // empty one only after it has compared it with the others.
+      // The other hosts may be running but unreachable. If the sentinel lists all nodes, the guard
+      // compares an empty node with the others before starting it.
       let key = "sentinel known-replica"
       let others = manifest.hosts.dropFirst()
       copy[.sentinel].replace(

@@ -109,7 +109,7 @@ extension Installer {
         let isOver = !waits && .now > began + Self.startTime
         return isOver ? nil : "\(reason); see journalctl -u \(server.unit)"
       }
-      // Redis cannot check a file without starting from it.
+      // Roll back. Redis has no way to check a file other than starting with it.
       try restart(server, recording: recorded) { file in
         for change in changes { file.replace(change.key, with: previous.lines(of: change.key)) }
       }

@@ -25,7 +25,8 @@ extension Installer {
     }
 
     try begin(at: stage)
-    // The guard's file disagrees with the nodes' until those have TLS too.
+    // Skip the check while TLS is being added: the guard's file disagrees with the nodes' files
+    // until those have TLS too.
     try put(files, isChecked: !addsTLS || role == .app)
     try record.save(pending: pending)
     for (path, text) in staticFiles { try record.save(text, as: path) }

@@ -81,8 +81,9 @@ package struct Installer {
     }
   }
 
-  /// Ends the checks. A server may get new passwords even if the update then fails, so those are
-  /// recorded first. After any other failure, the host still accepts the previous directory.
+  /// Marks the end of the checks. A server may get new passwords even if the update then fails, so
+  /// the passwords are recorded first. If they are unchanged, the host still accepts the previous
+  /// directory after a failure.
   mutating func begin(at stage: PasswordStage) throws {
     hasBegun = true
     let installed = record.isUnfinished ? nil : try record.manifest()
@@ -152,7 +153,8 @@ package struct Installer {
     try host.programs.require([Self.program] + check)
   }
 
-  /// Starts what is not running, and waits for it if the deployment has its masters.
+  /// Starts the services that are not running, and waits for them if the deployment has its
+  /// masters.
   func finish(at stage: PasswordStage, masters: [NodeAddress]?) async throws {
     try host.systemctl("enable", units: units)
     switch role {

@@ -9,7 +9,7 @@ struct PasswordStage: Equatable {
   /// What one server accepts and uses.
   struct Report {
     var newest: Int
-    /// Only nodes show this, and only to `admin`. They are the last part of a host to change.
+    /// Only nodes report this, and only to `admin`. Nodes are the last part of a host to change.
     var stage: PasswordStage?
   }
 
@@ -27,7 +27,8 @@ struct PasswordStage: Equatable {
     let acceptedByAll = servers.map(\.newest).min()
     let stages = servers.compactMap(\.stage)
     guard let current else {
-      // A silent server may lack the newest generation, but has any that another server uses.
+      // A silent server may lack the newest generation, but has every generation that another
+      // server uses.
       let used = stages.map(\.used).max() ?? acceptedByAll ?? newest
       return PasswordStage(oldest: stages.map(\.oldest).min() ?? used, used: used)
     }

@@ -102,9 +102,9 @@ struct FailoverConditions {
     return whyReplicasAreUnsafe(input)
   }
 
-  /// Every candidate needs the writes that the master had at its last probe, and the one that wins
-  /// must have as many as the one that Sentinel would have selected later. Sentinel does not
-  /// replace a restarted master by itself, so a slow replica must not prevent that failover.
+  /// Every candidate needs the writes that the master had at its last probe, and the winner must
+  /// have as many as the replica that Sentinel would have selected later. Sentinel does not replace
+  /// a restarted master by itself, so a slow replica must not prevent that failover.
   private func whyReplicasAreUnsafe(_ input: TrackerInput) -> String? {
     let (master, selection) = (generation.lastIdentity, ReplicaSelection(input))
     if let reason = whyInMaintenance(generation.address, master) { return reason }

@@ -231,8 +231,8 @@ struct FastFailover {
   }
 
   /// All hosts ask the sentinel with the lowest MYID, because two leaders may promote two nodes. A
-  /// host that cannot reach it waits before it asks the next one, unless it runs on `lostHost` or
-  /// the other sentinels have reported it as disconnected `since` the fault began. A
+  /// host that cannot reach that sentinel waits before it asks the next one, unless the sentinel
+  /// runs on `lostHost` or the others have reported it as disconnected `since` the fault began. A
   /// ``VoteOnlySentinel`` is skipped, because a forced failover ignores its quorum.
   private static func sentinelToAsk(
     _ input: TrackerInput, waited: Int64, since: Int64, lostHost: NodeAddress? = nil,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Pauses writes while they could be lost: while a failover is about to replace the master, and
-/// while the promotion of the master in use is stuck. A failover's fence takes precedence.
-/// A ``HandoverNotice`` raises a fence too, which ends when any other one is raised.
+/// while the promotion of the master in use is stuck. A failover's fence takes precedence. A
+/// ``HandoverNotice`` raises a fence too, which ends when any other fence is raised.
 struct WriteFence {
   /// The steps that an event caused, for the timeline.
   struct Progress: Equatable {

@@ -62,8 +62,8 @@ struct SentinelRecord {
   var isVoteOnly: Bool { restrictionLease.restriction.isVoteOnly }
   var wasTried: Bool { isReachable || failure != nil }
 
-  /// Whether it has lost its connection to a replica, but not marked that replica as down. Locks
-  /// may wait for the replica, and no event reports a new connection.
+  /// Whether the sentinel has lost its connection to a replica, but not marked that replica as
+  /// down. Locks may wait for the replica, and no event reports a new connection.
   var isReconnecting: Bool {
     replicas?.contains { $0.flags.contains(.disconnected) && !$0.flags.contains(.subjectivelyDown) }
       ?? false

@@ -40,7 +40,7 @@ package struct Repointing: Sendable, Equatable {
   /// A partial resync only appends to the replica's data. A full one replaces that data, which may
   /// be the best copy left (`replication.c`, `masterTryPartialResynchronization`).
   package static func whyFullResync(of node: NodeIdentity, from master: NodeIdentity) -> String? {
-    // It may already receive the new master's writes, through the demoted one.
+    // The node may already receive the new master's writes through the demoted master.
     let isFollowing = !node.replicationID.isEmpty && node.replicationID == master.replicationID
     guard let shared = isFollowing ? node.offset : master.sharedOffset(with: node) else {
       return "the new master has a different replication history"

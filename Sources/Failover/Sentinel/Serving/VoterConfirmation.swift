@@ -5,12 +5,12 @@
 /// A worker asks for this if no replica renews its write lease. Votes are counted only on request,
 /// so that routine polls publish no views.
 struct VoterConfirmation {
-  /// At first, only a failover's leader knows about it. A majority that this host was cut off from
-  /// therefore counts only once the leader has had time to inform it.
+  /// At first, only the leading sentinel knows about a failover. After this host was cut off from
+  /// the majority, their answers therefore count only once the leader has had time to inform them.
   private enum Contact: Equatable {
     /// Becomes `lost` when the majority stops answering.
     case steady
-    /// Becomes `regained` when it answers again.
+    /// Becomes `regained` when the majority answers again.
     case lost
     /// Becomes `steady` with the next confirmation.
     case regained(at: Int64)
@@ -73,11 +73,13 @@ struct VoterConfirmation {
   }
 
   private mutating func followContact(_ view: MasterView, at now: Int64) {
-    // The failover that the voters could have missed has now been followed.
+    // A new generation means that this host has followed the failover that the voters could have
+    // missed.
     if view.generation != generation {
       (generation, contact, wasCutOff, requests) = (view.generation, .steady, true, nil)
     }
-    // Waiting for the announcement makes a request overdue too.
+    // Waiting for the leader's announcement also makes a request overdue, but is no loss of
+    // contact.
     let isWaiting =
       if case .regained(let time) = contact { now - time < Self.announcementMilliseconds } else {
         false
@@ -87,7 +89,8 @@ struct VoterConfirmation {
     (wasCutOff, wasOverdue) = (view.mayBeCutOff, isOverdue)
   }
 
-  /// Whether these voters would know about a failover. All voters together include the leader.
+  /// Whether these voters would know about a failover. If all voters have answered, the leader is
+  /// among them.
   private func isInformed(_ askedAt: [Int64], majority: Int) -> Bool {
     guard case .regained(let time) = contact else { return true }
     return askedAt.count { $0 >= time } >= 2 * majority - 1
