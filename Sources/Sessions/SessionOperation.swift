@@ -181,8 +181,8 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// Whether it also counts a successful login.
   package var isLogin: Bool { work.isLogin }
 
-  /// Whether it has failed with `UNREPLICATED`, and its remaining calls undo its writes. Send them
-  /// even without replicas.
+  /// Whether the command has failed with `UNREPLICATED`, and its remaining calls undo its writes.
+  /// Send those calls even without replicas.
   package var isUndoing: Bool { work.isUndoing }
 
   /// Whether it found nothing to revoke, possibly because of an earlier revocation on any shard.

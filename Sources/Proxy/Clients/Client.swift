@@ -149,7 +149,7 @@ public final class Client {
   var isWatcher = false
   /// Whether it has ever asked for a lock.
   var hasLocks = false
-  /// Whether one of its session calls has ever used a write link.
+  /// Whether one of this client's session calls has ever used a write link.
   var hasUsedSessionWriteLink = false
   /// Whether it has sent a blocking pop, as the consumers of job queues do.
   var isQueueConsumer = false

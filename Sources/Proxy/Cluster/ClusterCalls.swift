@@ -228,7 +228,8 @@ final class ClusterCalls: WorkerComponent {
       let part = ClusterPart(request, index: index, .shard(shard), payload)
       part.fallback = Self.confirmation(false)
       let isSameMaster = cluster.upstream(shard).view.generation == use.generation
-      // The parts of one step can use different connections, so one's round does not cover another.
+      // The parts of one step can use different connections, so the replicas' confirmation of one
+      // part does not cover another.
       let isKnown = !isSameMaster || use.replicatedStep > run.unconfirmedSteps[shard] ?? 0
       cluster.submit(part, of: client, reply: isKnown ? Self.confirmation(isSameMaster) : nil)
     }

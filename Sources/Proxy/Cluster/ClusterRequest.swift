@@ -114,7 +114,7 @@ final class ClusterPart {
   var isProbedAhead = false
   /// Whether an attempt on a lost connection may have been executed.
   var mayHaveRun = false
-  /// Whether it is a call whose reply was held until the in-sync replicas had it.
+  /// Whether this is a call whose reply was held until the in-sync replicas had it.
   var isReplicated = false
 
   init(_ request: ClusterRequest, index: Int, _ target: ClusterTarget, _ payload: Payload) {

@@ -5,7 +5,8 @@ import Failover
 // can miss messages because of another shard.
 extension ClusterRouter {
   /// Reports a gap when a shard returns from a failure, because its master may not have passed on
-  /// its last messages. A subscriber that is moving gets its report when it arrives.
+  /// its last messages. A subscriber that is moving to another connection gets its report after the
+  /// move.
   func reportGaps(from before: [MasterView], to shards: [MasterView]) {
     var (hasReturned, hasFailed) = (false, false)
     for (index, new) in shards.enumerated() where new.isServing {
@@ -20,7 +21,8 @@ extension ClusterRouter {
     for client in clients.all
     where client.lane == nil && client.dedicatedLink != nil && client.block != .moving {
       let subscriptions = client.pinned.subscriptions
-      // A missed revocation keeps a socket open, so a switchover is reason enough to check.
+      // After a missed revocation, the app would keep a revoked session's socket open, so these
+      // subscribers get a gap notice even after a switchover.
       let isCautious = subscriptions.wantsRevocations && subscriptions.wantsGaps
       if isCautious || hasFailed && subscriptions.receivesFromAllShards {
         context.subscriberGaps.report(to: client, at: client.upstream)

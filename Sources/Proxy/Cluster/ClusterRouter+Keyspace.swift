@@ -66,7 +66,8 @@ extension ClusterRouter {
     state.keyspace = subscriber
     let lagging = updateListeners(of: client, state, subscriber)
     if !lagging.isEmpty, context.waitsBriefly(client) { return .wait(.retry) }
-    // A silent shard must not hold up the others. Its listener catches up later, which is a gap.
+    // A silent shard must not hold up the others. Its listener subscribes later, and that is
+    // reported as a gap.
     for shard in lagging { subscriber.connections[shard] = nil }
     return nil
   }

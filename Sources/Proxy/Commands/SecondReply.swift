@@ -6,7 +6,7 @@ import RESP
 struct SecondReply {
   /// A read that fails if the key has the wrong type for the write.
   private(set) var read: [UInt8]?
-  /// Nil if the reply follows from that of ``read``.
+  /// The reply itself; nil if it is derived from the reply to ``read``.
   private(set) var constant: RESPValue?
 
   /// Returns nil if the reply is not known, or if Redis may have rejected the arguments.
@@ -46,14 +46,14 @@ struct SecondReply {
     switch (reply, constant) {
     case (.error, _): nil
     case (_, let constant?): constant
-    // `PTTL` is -2 for a missing key, and -1 for a key that the expiry has missed.
+    // `PTTL` is -2 for a missing key, and -1 for a key on which the write has set no expiry.
     case (.integer(let ttl), nil): ttl == -1 ? nil : .integer(ttl == -2 ? 0 : 1)
     default: reply
     }
   }
 }
 
-// These accept only the usual forms, which every version of Redis accepts too.
+// These checks accept only the usual forms, which every version of Redis accepts too.
 extension RequestArguments {
   fileprivate func isExpiry(_ index: Int) -> Bool {
     argument(index).map { Self.isNumber($0[...], digitsMax: 15) && $0[0] != UInt8(ascii: "0") }

@@ -6,8 +6,9 @@ import RESP
 /// else, with ``ProxyConfiguration/closesSubscribers``, by closing its connection.
 ///
 /// The connection is closed in place of the next message, or after a quiet period. Celery rereads
-/// its results before it subscribes again, and misses one that is published in between. Closing
-/// immediately would put that moment just where the writes that waited for the master arrive.
+/// its results before it subscribes again, and misses a result that is published in between. If the
+/// connection were closed immediately, that interval would coincide with the writes that have
+/// waited for the master.
 struct SubscriberGaps: WorkerComponent {
   let context: WorkerContext
 
@@ -20,8 +21,8 @@ struct SubscriberGaps: WorkerComponent {
     context.closingSubscribers[client.id] = nil
   }
 
-  /// Messages may have been missed, and the subscriptions work again. A keyspace listener's gap is
-  /// its owner's.
+  /// Reports that messages may have been missed, once the subscriptions work again. A keyspace
+  /// listener's gap is reported to the client that owns the listener.
   func report(to subscriber: Client, at upstream: Upstream) {
     guard let client = clients[subscriber.lane?.owner ?? subscriber.id] else { return }
     if client.pinned.subscriptions.wantsGaps {
@@ -59,8 +60,9 @@ struct SubscriberGaps: WorkerComponent {
       && !client.pinned.subscriptions.wantsGaps && !isCeleryWorker(client.pinned.subscriptions)
   }
 
-  /// A Celery worker that loses its connection for control commands or events drops its other
-  /// connections too, and with them any job that it has just popped. It would reread nothing.
+  /// Recognizes a Celery worker's connection for control commands or events, which must stay open.
+  /// The worker would drop its other connections too, and with them any job that it has just
+  /// popped, and it has no results to reread.
   private func isCeleryWorker(_ subscriptions: Subscriptions) -> Bool {
     subscriptions.shardChannels.isEmpty
       && subscriptions.names.allSatisfy {

@@ -18,8 +18,8 @@ struct Subscriptions {
   private(set) var isComplete = true
   /// Whether they are on a cluster node, which accepts only one hash slot per `SSUBSCRIBE`.
   private var isOnCluster = false
-  /// Whether the client is to be closed, because it may have missed messages. A client that ends
-  /// all its subscriptions first is waiting for none of them.
+  /// Whether the client is to be closed, because it may have missed messages. That is unnecessary
+  /// if it ends all of its subscriptions first.
   var isClosing = false
 
   var isEmpty: Bool { count + shardCount == 0 }

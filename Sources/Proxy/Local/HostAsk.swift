@@ -14,6 +14,6 @@ public struct HostAsk: Sendable, Equatable {
   public let version: RESPVersion
   /// The command's arguments.
   public var arguments: [[UInt8]]
-  /// Whether it is a `SESSION.UNLOCK` that Redis has already executed.
+  /// Whether the command is a `SESSION.UNLOCK` that Redis has already executed.
   package var isExecuted = false
 }

@@ -28,8 +28,8 @@ struct HostCommands: WorkerComponent {
     return .doneBefore(.settle)
   }
 
-  /// Passes the release of a `SESSION.SET` to the lock queue. The reply waits for it, or the
-  /// client's next request could find the lock busy.
+  /// Passes the lock release of a `SESSION.SET` to the lock queue. The reply waits for the release,
+  /// or the client's next request could find the lock busy.
   func finish(_ release: LockRelease, of client: Client, _ position: UInt64, _ run: SessionRun) {
     (run.wait, run.call) = (.host, nil)
     let ask = HostAsk(

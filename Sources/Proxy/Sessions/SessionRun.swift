@@ -60,8 +60,9 @@ final class SessionRun {
   var loadedGeneration: UInt64?
   /// The generation of the master that had executed all its writes when it asked for replicas.
   var appliedGeneration: UInt64?
-  /// The master whose in-sync replicas have everything that its calls have seen or written. One
-  /// master replicates in order, so the round that released its last call has also confirmed it.
+  /// The generation of the master whose in-sync replicas have everything that this command's calls
+  /// have read or written. A master replicates in order, so the round that confirmed the last call
+  /// covers the earlier ones too.
   var replicatedGeneration: UInt64?
   /// The master that was sent its latest write. A command that has begun to write finishes there.
   var writtenMaster: (upstream: UpstreamID, generation: UInt64)?
@@ -71,9 +72,9 @@ final class SessionRun {
   @Rare var readAhead: ReadAhead?
   /// The reply to a `SESSION.SET`, while the host releases the lock.
   @Rare var savedReply: SessionReply?
-  /// In a cluster: the shards that have answered its calls.
+  /// In a cluster: the shards that have answered the command's calls.
   var shards: [Int: ShardUse] = [:]
-  /// In a cluster: how many steps with calls it has begun.
+  /// In a cluster: how many steps with calls the command has begun.
   var stepCount = 0
   /// In a cluster: for each shard, the last step with a call that was not confirmed.
   var unconfirmedSteps: [Int: Int] = [:]
@@ -104,12 +105,13 @@ final class SessionRun {
   /// Whether its call builds on steps that the current master may lack.
   var isOutdated: Bool { origin.operation?.isOutdated ?? false }
 
-  /// Whether its call is a write that must not be sent before its version is checked again.
+  /// Whether the current call is a write that must not be sent before its required version is
+  /// checked again.
   var needsVersionCheck: Bool {
     call?.isWrite == true && origin.operation?.needsVersionCheck == true
   }
 
-  /// Whether its call is answered with a null instead of being sent.
+  /// Whether the current call is answered with a null instead of being sent.
   var mustRebuildCall: Bool { isOutdated || needsVersionCheck }
 
   /// Whether it scans all keys.

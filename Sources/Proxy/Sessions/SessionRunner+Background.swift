@@ -5,8 +5,9 @@ import Sessions
 extension SessionRunner {
   private static let startupMillisecondsMax: Int64 = 500
 
-  /// A new daemon verifies its shards moments apart. A saved revocation that ran in between would
-  /// skip the shard with `sessions:active`, and its sessions would count until they expire.
+  /// Whether background work waits for the other shards, which a starting daemon verifies moments
+  /// apart. A saved revocation that ran in between would skip the shard with `sessions:active`,
+  /// where the revoked sessions would then count until they expire.
   private func isAwaitingFirstMasters(_ upstreams: [Upstream]) -> Bool {
     let began = backlog.firstWorkMilliseconds ?? now
     backlog.firstWorkMilliseconds = began

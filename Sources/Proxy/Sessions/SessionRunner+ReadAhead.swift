@@ -8,7 +8,8 @@ import Sessions
 /// The read can reach Redis before the lock does. Its result is therefore used only if the lock
 /// found the same version on the same master. Otherwise, the client has to read the session itself.
 final class ReadAhead {
-  /// How old the result may be. A logout everywhere changes no version, so it would go unnoticed.
+  /// How old the result may be. The limit is needed because logging a user out everywhere changes
+  /// no session's version, so comparing versions would not reveal it.
   private static let ageMillisecondsMax: Int64 = 250
 
   private let beganMilliseconds: Int64

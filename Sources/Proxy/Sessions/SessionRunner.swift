@@ -146,7 +146,8 @@ final class SessionRunner: WorkerComponent {
       return endCall(client, position, run, value)
     }
     if case .error(let text) = value, case .call = step, run.operation?.isUndoing == true {
-      // A client that has left may have retried with the same session id, and now uses the session.
+      // Undo nothing for a client that may have left: it may have retried with the same session id,
+      // and now be using the session.
       if client.mayHaveLeft { return finishRun(client, position, run, .error(text)) }
       run.deadlineMilliseconds = context.undoDeadline
     }
@@ -255,7 +256,8 @@ final class SessionRunner: WorkerComponent {
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
       if case .value = answer, var release = operation.lockRelease {
-        // A release must be as durable as the grant, which ignores the connection's setting.
+        // A release must be as durable as the grant, which ignores the connection's own durability
+        // setting. So the lock table repeats the release.
         if client.hasOwnDurability { release.isExecuted = false }
         run.savedReply = answer
         return HostCommands(context: context).finish(release, of: client, position, run)

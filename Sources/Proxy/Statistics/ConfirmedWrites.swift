@@ -22,13 +22,14 @@ package struct ConfirmedWrites: Sendable, Equatable {
 
   /// What a new master has of these writes.
   package enum Finding: Sendable, Equatable {
-    /// All but the last ones, which could not be checked. Their number is nil if it is unknown.
+    /// The master has all writes, except that the last `uncheckedCount` could not be checked. The
+    /// count is nil if it is unknown.
     case kept(uncheckedCount: Int?)
-    /// It has the history, but not its end.
+    /// The master has the history, but not its last writes.
     case tailLost
-    /// It may have loaded all of them from an append-only file, but no stamp can show that.
+    /// The master may have loaded all writes from an append-only file, but no stamp can show that.
     case unverifiable
-    /// Nothing adds to what the replication IDs show.
+    /// The check adds nothing to what the replication IDs show.
     case inconclusive
   }
 
@@ -48,7 +49,8 @@ package struct ConfirmedWrites: Sendable, Equatable {
     (self.marks, self.uncoveredCount) = (marks, uncoveredCount)
   }
 
-  /// Leaves out the workers whose writes another one's mark covers, because theirs may expire.
+  /// Combines the workers' writes. A worker is left out if another worker's mark covers its writes,
+  /// because its own marks may expire.
   package init(ofWorkers workers: [ConfirmedWrites]) {
     let covered: Int64 = workers.map(\.coveredMilliseconds).max() ?? .min
     let recent = workers.filter { $0.lastMilliseconds + Self.clockMarginMilliseconds >= covered }

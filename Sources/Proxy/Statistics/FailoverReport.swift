@@ -177,7 +177,8 @@ public struct FailoverReport: Sendable, Equatable {
 extension FailoverTimeline {
   /// Whether replication IDs leave open what the new master has, so that stamps are looked up.
   package var needsDataCheck: Bool {
-    // Within a generation, a later write can overwrite a lost stamp.
+    // The check needs a new generation, because within one, a later write can overwrite a lost
+    // stamp.
     guard kind != .outage, !isMove, let newGeneration, newGeneration != oldGeneration else {
       return false
     }

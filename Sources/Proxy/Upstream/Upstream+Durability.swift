@@ -341,7 +341,8 @@ extension Upstream {
       waited > Barrier.sliceMilliseconds
       ? item.isWait || item.facts.needsWriteLease : item.isWait && item.facts.replicas == nil
     guard isWait, item.roundDue == nil else { return }
-    // The write may have waited for this master first. A blocking command chose its own wait.
+    // The write may have waited for this master first. A blocking command's earlier wait is
+    // intended, and does not count.
     let total =
       item.due.traffic == .pinned ? nil : context.timeWaited(by: client, item.due.position)
     for position in item.due.position..<item.due.position + UInt64(item.count) {

@@ -22,7 +22,7 @@ extension Upstream {
   /// Returns the write link for a session call whose reply will be held, if it can be used now.
   ///
   /// A client's concurrent session calls have no order among themselves, so each chooses its link.
-  /// None may overtake a plain command.
+  /// No call may overtake a plain command.
   func writeLink(for call: RedisCall, of client: Client) -> Link? {
     guard call.acknowledgesWrite, call.earlyTicket == nil,
       let replicas = client.durability.replicas,
@@ -43,9 +43,9 @@ extension Upstream {
     held.barrier.isPrompt && link.isReady && link.isWritable && !link.carriesLargeData
   }
 
-  /// Adds a round to a write link's unsent commands. Returns false if they must stay unsent until
-  /// the current round ends, because `WAIT` blocks the connection until then, or for a
-  /// ``GroupCommit``.
+  /// Adds a round to a write link's unsent commands. Returns false if they must stay unsent: during
+  /// a ``GroupCommit`` delay, or until the current round ends, because its `WAIT` blocks the
+  /// connection.
   @inline(never) func prepareFlush(of link: Link) -> Bool {
     if held.barrier.link == link.id || groupCommit.isDelaying && link.isReady {
       return !link.wasFlushed

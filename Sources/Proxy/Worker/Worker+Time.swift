@@ -43,8 +43,8 @@ extension Worker {
     runResumeQueue()
   }
 
-  /// Leaves the time since the last event out of the running timeouts. This thread was stalled, so
-  /// what they wait for may be unread in a socket.
+  /// Extends the running timeouts by the time since the last event. This thread was stalled, so the
+  /// replies that they wait for may be unread in a socket.
   func suspendTimeouts(until end: Int64) {
     let stall = Milliseconds(max(0, end - now))
     context.now = end

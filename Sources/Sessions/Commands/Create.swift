@@ -272,13 +272,14 @@ struct SessionCreate: Procedure {
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
     if let outcome = flow.outcome { return .reply(outcome) }
     if mayHaveDeletedKey { return .reply(result) }
-    // A refusal never waits for replicas, so an unconfirmed call has created the session.
+    // A refusal never waits for replicas, so a call that ends as unreplicated has created the
+    // session.
     if word == .unreplicated, isMade || isCreating, isLimitedLogin { return discardUnconfirmed() }
     return isMade && word == .noMaster ? .interrupted : nil
   }
 
-  /// Whether the session would count toward `LIMIT` although it is never used. After an import or
-  /// an adoption, a browser has its id.
+  /// Whether the session would count toward `LIMIT` even if its id never reaches the client.
+  /// Imported and adopted sessions are excluded, because a browser already has their id.
   private var isLimitedLogin: Bool { options.limit > 0 && imported == nil && !checksLogouts }
 
   /// The calls are optional, so they do not wait for replicas. The index entry is removed only

@@ -40,7 +40,8 @@ struct UserLogout: Procedure {
 
   var flow: Flow<Self>
   let user: [UInt8]
-  /// During adoption, the same user without a name, whose earlier sessions and keys end too.
+  /// During adoption, the same user in the unnamed namespace, whose earlier sessions and keys are
+  /// revoked too.
   private let formerUser: SessionRequest.Counterpart?
   private let nonce: [UInt8]
   private var except: SessionTarget?
@@ -116,7 +117,7 @@ struct UserLogout: Procedure {
   }
 
   /// Replies after one round trip if there is nothing that a failover could revive. A login writes
-  /// the user's epoch first, so one in progress counts as a session.
+  /// the user's epoch first, so a login in progress counts as a session.
   private mutating func changeEpochWithoutWait() -> SessionStep {
     let reads: [RedisCall] = checkingAttachedKeys(of: user)
     // In a cluster, only an optional write is not held for the replicas.
@@ -266,7 +267,7 @@ struct UserLogout: Procedure {
     guard var logout = revocation else { return [] }
     logout.members = flow.revoked.all
     guard let formerUser else { return [logout] }
-    // A retry revokes only the sessions of its own user.
+    // Split the revocation by namespace, because a retry revokes only the sessions of its own user.
     func isUnnamed(_ member: [UInt8]) -> Bool {
       IndexMember.isSession(member) && !Namespace(ofSession: member).isNamed
     }

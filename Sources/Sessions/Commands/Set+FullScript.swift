@@ -59,7 +59,8 @@ extension SessionSet {
     ]
     if let heldUntil {
       arguments.append(heldUntil)
-      // That lock is in another hash slot.
+      // The script cannot release the lock of the session's former id, which is in another hash
+      // slot.
       lockRelease?.isExecuted = false
     }
     let script = lockRelease == nil ? SessionScript.set : SessionScript.setAndUnlock

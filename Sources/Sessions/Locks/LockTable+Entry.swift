@@ -12,7 +12,8 @@ extension LockTable {
     var isExternal = false
     var renewal: Renewal?
 
-    /// A renewed lock also ends with its process, because a child can keep the connection open.
+    /// Whether the lock ends when this owner is gone. A lock that is being renewed also ends with
+    /// its process, because a child process can keep the connection open.
     func ends(with departed: LockOwner) -> Bool {
       departed == owner
         || renewal != nil && !client.isInherited && departed == client.process.map { .process($0) }

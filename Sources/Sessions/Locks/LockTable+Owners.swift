@@ -25,7 +25,8 @@ extension LockTable {
         entry.attempt?.isWaiterGone = true
         notify(waiter, owner)
       }
-      // A PHP worker outlives a request that has died, so only the connection shows that.
+      // Stop renewing when the connection closes. A PHP worker outlives a request that has died, so
+      // nothing else shows that the request has ended.
       if let holder = entry.holder, owner == .connection(holder.client.connection) {
         entry.holder?.renewal = nil
       }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-// The two ways in which a release saves its client a wait for replicas.
+// The two ways to release a lock without making the client wait for replicas again.
 extension LockTable {
   /// A `SESSION.UNLOCK` with `NOWAIT`, whose call has two replies: the master's, which ends the
   /// attempt, and the one that replicas have confirmed.
@@ -27,7 +27,7 @@ extension LockTable {
     _ release: UnconfirmedRelease, _ reply: RESPValue, _ now: Int64,
     _ random: inout some RandomNumberGenerator
   ) {
-    // A reply that was not held comes only once.
+    // If the reply was not held, there was no early one, so this reply also ends the attempt.
     guard tickets[release.attemptTicket] == nil else {
       return answered(release.attemptTicket, reply, nowMilliseconds: now, random: &random)
     }

@@ -5,8 +5,9 @@ import RESP
 package struct LockWithRead {
   package let lock: [[UInt8]]
   package let read: [[UInt8]]
-  /// Whether the read may run before the lock is granted. It would be outdated after a wait, and
-  /// it ignores a namespace's switch. A session that needs adoption is merely not found.
+  /// Whether the read may run before the lock is granted. A wait for the lock would outdate the
+  /// read, and the read ignores an app's switch to a namespace. A session that needs adoption is
+  /// merely not found.
   package let mayOverlap: Bool
 
   /// Returns nil if the command lacks that option.

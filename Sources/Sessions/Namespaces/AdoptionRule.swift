@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-/// Which unnamed sessions belong to an app that has switched to a name. The app adopts exactly
-/// these, and its revocations end them, so that they stay revoked if it loses the name again.
+/// Which sessions without a namespace belong to an app that has switched to one. The app adopts
+/// exactly these, and its revocations apply to them too, so that they stay revoked if the app's
+/// namespace is removed again.
 struct AdoptionRule: Sendable {
   let namespace: Namespace
   /// Sessions and attached keys from this time on belong to other apps.

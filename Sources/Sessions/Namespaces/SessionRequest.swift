@@ -54,7 +54,7 @@ package struct SessionRequest {
   /// The same user on the other side of the switch.
   struct Counterpart {
     let stored: [UInt8]
-    /// Which of its sessions and keys are the app's own. Nil for a named user.
+    /// Which of this user's sessions and keys are the app's own. Nil for a named user.
     let adoption: AdoptionRule?
   }
 
@@ -89,7 +89,8 @@ package struct SessionRequest {
   /// A stored user ID with the whole selector in place of the name, for a command that runs later.
   package func qualified(user: [UInt8]) -> [UInt8] {
     guard let selector else { return Namespace.unnamed.stored(user: user) }
-    // A label's colon would end the name, and no selector contains a space.
+    // A colon in a label would end the namespace's name, so it is stored as a space, which no
+    // selector contains.
     return Namespace.join(Self.replacing(":", with: " ", in: selector.text), user: user)
   }
 

@@ -24,7 +24,8 @@ struct Epochs: Sendable {
     global.sentMilliseconds.map { _ in SessionHint(stored: [], globalEpoch: global) }
   }
 
-  /// Adds a new session's user, whose epoch the session's next command can then read in advance.
+  /// The hint, with a new session's user added, so that the session's next command can read that
+  /// user's epoch in advance.
   func hint(of stored: [UInt8], user: [UInt8]?) -> SessionHint? {
     guard var hint, let user, !user.isEmpty else { return hint }
     (hint.stored, hint.user) = (stored, user)

@@ -3,8 +3,8 @@
 /// The `VERSION` of a write, with the reads from which the client may have that version.
 ///
 /// A failover can give the same number to different data, so only the data that was read satisfies
-/// it. The command keeps its own copy of the reads: while it runs, ``VersionReads`` may evict them,
-/// and the session may move to another ID.
+/// the version. The command keeps its own copy of the reads: while it runs, ``VersionReads`` may
+/// evict them, and the session may move to another ID.
 struct RequiredVersion: Sendable {
   let number: Int64
   /// Set if the session must not satisfy the version, even with an equal number.

@@ -244,7 +244,8 @@ extension Procedure {
     let names: [[UInt8]] = entries.count > 1 ? keys.outsideMigration([index]) : [index]
     var drop = RedisCall(UserScript.drop, names, pairs, .background)
     let attached = entries.filter { $0.stored == nil }.map(\.member)
-    // A revoked session's entry that a failover restores is ignored like an expired one.
+    // Removing only sessions needs no confirmation: if a failover restores a revoked session's
+    // entry, it is ignored like an expired one.
     drop.needsConfirmation = !attached.isEmpty
     guard !attached.isEmpty else { return [drop] }
     let about = keys.aboutAttached(toUser: revocation.user)

@@ -2,8 +2,9 @@
 
 /// Decides whether the next round of the ``Barrier`` waits for the clients of the last one.
 ///
-/// Clients that write in a loop would just miss it. They would form two groups that take turns, so
-/// that each write takes two rounds. The delay affects only when writes are sent, never a verdict.
+/// Clients that write in a loop would just miss the next round. They would form two groups that
+/// take turns, so that each write takes two rounds. The delay affects only when writes are sent,
+/// never a verdict.
 struct GroupCommit {
   /// A client's state: the last round that answered it, until it writes again.
   struct Member { fileprivate var round: UInt16 = 0 }
@@ -13,7 +14,7 @@ struct GroupCommit {
   private static let windowMicrosecondsMax: Int64 = 2000
   private static let scoreMin = 8
 
-  /// Never 0. It wraps around, which can only shorten a delay.
+  /// The round's number, which is never 0. It wraps around, which can only shorten a delay.
   private var round: UInt16 = 1
   private var startMicroseconds: Int64 = 0
   private var endMicroseconds: Int64 = 0
@@ -22,8 +23,8 @@ struct GroupCommit {
   private var answeredCount = 0
   private var returnedCount = 0
   private var writeCount = 0
-  /// Grows with each round after which three quarters of the clients returned, and is halved by any
-  /// other. Independent requests therefore cause no delay.
+  /// Grows with each round after which three quarters of the clients wrote again, and is halved
+  /// after any other round. Independent requests therefore cause no delay.
   private var score = 0
   private(set) var isDelaying = false
 
@@ -32,7 +33,8 @@ struct GroupCommit {
   /// - Parameter isPrompt: See ``Barrier/isPrompt``.
   mutating func roundEnded(isPrompt: Bool, atMicroseconds now: Int64) {
     if answeredCount > 0 {
-      // Pipelines gain from taking turns: one group prepares its writes while the other's run.
+      // Pipelining clients do not count, because they gain from taking turns: one group prepares
+      // its writes while the other group's writes run.
       let isLoop = 4 * returnedCount >= 3 * answeredCount && writeCount <= 4 * answeredCount
       score = isLoop ? min(score + 1, 2 * Self.scoreMin) : score / 2
     }

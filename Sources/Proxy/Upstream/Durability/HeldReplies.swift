@@ -218,7 +218,8 @@ struct HeldReplies {
       lag.observe(offset: offset, replicas, view, at: now)
     }
     let askedAt = Instant(barrier.asked.milliseconds)
-    // A session lease is a request for safety over availability.
+    // With a session lease, the operator prefers safety to availability, so the probation is not
+    // shortened for held replies.
     let probation = ReplicaRenewal.probation(within: hasSessionLease ? nil : shortestLeaseWait)
     writeLease?.roundEnded(answer, askedAt: askedAt, view, probation: probation, at: Instant(now))
     let lacksReplica = recordProgress(answer, view)

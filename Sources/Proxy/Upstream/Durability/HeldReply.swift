@@ -8,7 +8,7 @@ import RESP
 final class HeldReply {
   let due: DueReply
   var facts: ReplyFacts
-  /// How many consecutive writes of one client it answers.
+  /// How many consecutive writes of one client this reply answers.
   var count: UInt32 = 1
   /// The command, in case it must be retried.
   let command: [UInt8]
@@ -41,7 +41,7 @@ final class HeldReply {
     self.firstRound = firstRound
   }
 
-  /// Leaves the confirmation to the rounds of other writes for a while. A round of its own would
+  /// Leaves the confirmation to the rounds of other writes for a while. A separate round would
   /// block the write link.
   func deferRound() {
     let delay = Milliseconds(100)

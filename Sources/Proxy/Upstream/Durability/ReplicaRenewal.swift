@@ -3,16 +3,18 @@ import Failover
 
 /// Decides which rounds of the ``Barrier`` renew the ``WriteLease``.
 ///
-/// An acknowledgement proves only that its own replica was not promoted. One replica therefore
-/// extends a running lease, but a lease that has lapsed needs the whole in-sync set or the voters.
+/// An acknowledgement proves only that the replica that sent it was not promoted. One replica
+/// therefore extends a running lease, but a lease that has lapsed needs the whole in-sync set or
+/// the voters.
 struct ReplicaRenewal {
   /// Whether a subset of the replicas may restart the lease while the voters stay silent.
   private enum Trust: Equatable {
-    /// Becomes `probation` when only a subset of them confirms a lapsed lease.
+    /// Becomes `probation` when only a subset of the replicas confirms a lapsed lease.
     case none
-    /// Becomes `granted` if they keep confirming, and starts again after an interruption.
+    /// Becomes `granted` if that subset keeps confirming, and starts again after an interruption.
     case probation(since: Instant, last: Instant)
-    /// Lasts until they are interrupted, or the voters or the other replicas are back.
+    /// Lasts until the subset's confirmations are interrupted, or the voters or the other replicas
+    /// are back.
     case granted
   }
 
@@ -21,7 +23,8 @@ struct ReplicaRenewal {
   /// Longer than the control plane takes to reach the voters after a partition has healed.
   private static let probationMax: Milliseconds = 3000
   private static let probationMargin: Milliseconds = 500
-  /// A promotion is most likely if no replica has answered for a whole lease.
+  /// The shortest probation after no replica has answered for a whole lease, which is when a
+  /// promotion is most likely.
   private static let probationAfterSilenceMin: Milliseconds = 1000
   /// How long rounds are skipped after Redis has rejected one, as it does for an ACL.
   private static let pauseAfterRejection: Milliseconds = 1000
@@ -40,8 +43,8 @@ struct ReplicaRenewal {
   /// slow replica reaches their offsets during a later round.
   private var pending: (any: Round?, all: Round?)
 
-  /// The probation ends before a held reply expires, so that losing a replica and the voters fails
-  /// no write.
+  /// The length of the probation. It ends before a held reply's `timeout`, so that no write fails
+  /// if a replica and the voters are lost together.
   static func probation(within timeout: Milliseconds?) -> Milliseconds {
     timeout.map { min(probationMax, Milliseconds($0.count - probationMargin.count)) }
       ?? probationMax

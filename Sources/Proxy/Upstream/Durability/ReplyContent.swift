@@ -15,7 +15,8 @@ enum ReplyContent: CaseIterable {
   case dataAndAcknowledgement
   /// The new id of existing session data, without which the user could not reach that data.
   case sessionID
-  /// A new session's id. An error in its place costs no data, because the app still has it.
+  /// A new session's id. An error in its place loses nothing, because the app still has the
+  /// session's data.
   case newSession
   /// The result of a logout, which reports a missing confirmation as `pending`.
   case revocation

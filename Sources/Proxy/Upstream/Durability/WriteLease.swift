@@ -3,9 +3,10 @@ import Failover
 
 /// The time until which writes may be acknowledged, because this master was recently not cut off.
 ///
-/// The replicas renew it in a round of the ``Barrier`` (see ``ReplicaRenewal``). If they do not, a
-/// majority of the voters renews it through the view. Either counts from when it was asked, so a
-/// late answer or a stall cannot extend it. Only writes and session reads cause renewals.
+/// The replicas renew the lease in a round of the ``Barrier`` (see ``ReplicaRenewal``). If they do
+/// not, a majority of the voters renews it through the view. A renewal counts from when it was
+/// requested, so a late answer or a stall cannot extend the lease. Only writes and session reads
+/// cause renewals.
 struct WriteLease {
   enum Term: Equatable {
     /// The write lease is off, or nothing could replace or confirm the master.
@@ -67,7 +68,8 @@ struct WriteLease {
 
   /// The same confirmations allow session reads, for a longer time.
   func sessionTerm(lasting wanted: Milliseconds) -> Term {
-    // No renewal would start while the write lease has plenty of time left.
+    // A shorter session lease could end before a renewal starts, because none starts while the
+    // write lease has plenty of time left.
     let length = max(wanted, Milliseconds(3 * self.length.count))
     guard isNeeded || provisionalSince != nil else { return .unlimited }
     return (confirmedAt ?? provisionalSince).map {

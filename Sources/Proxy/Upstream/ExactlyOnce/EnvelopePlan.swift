@@ -4,9 +4,9 @@
 struct EnvelopePlan {
   enum Role {
     case needsStamp
-    /// It needs a stamp, and must not share a transaction.
+    /// The command needs a stamp, and must not share a transaction.
     case needsOwnEnvelope
-    /// It needs no stamp, and may share a transaction.
+    /// The command needs no stamp, and may share a transaction.
     case mayJoin
     case staysOutside
     /// A command of the ``Barrier``, which can be repeated if the envelope is aborted.

@@ -137,7 +137,7 @@ extension Envelopes {
       && link.queue.entries[link.queue.firstUnsent.index...].contains {
         link.deferred.firstPosition(of: $0.client) != nil
       }
-    // Closing the link defers them behind the aborted writes.
+    // Closing the link defers the unsent commands, so that they follow the aborted writes.
     if wouldOvertake { upstream.closeLink(link, event: nil) } else { context.outbox.queue(link) }
   }
 }

@@ -3,8 +3,9 @@ import DequeModule
 import Failover
 import RESP
 
-/// Keeps a blocked worker from getting a job whose pop a failover has discarded. A durably pushed
-/// job is still queued or is pushed again, so it would arrive twice. In doubt, the worker gets it.
+/// Keeps a queue worker in a blocking pop from getting a job whose pop a failover has discarded. A
+/// durably pushed job is still queued or is pushed again, so it would arrive twice. If the pop's
+/// fate is unknown, the worker gets the job.
 struct HeldPops: UpstreamComponent {
   let upstream: Upstream
 
@@ -25,10 +26,12 @@ struct HeldPops: UpstreamComponent {
       link.queue.unsentBytes, from: link, adding: ReplicationProgress.command, to: wire)
   }
 
-  /// Returns whether a reply was that to `INFO`. The link may have been released since.
+  /// Returns whether `reply` answers that `INFO`. The link may have been released since it was
+  /// sent.
   func receive(_ reply: UnsafeRawBufferPointer, on link: Link) -> Bool {
     guard let pop = link.wire?.pop, link.queue.answeredCount > pop.number else { return false }
-    // After a stall, replies are read together although they did not arrive together.
+    // Ignore the reply after a stall, when replies are read together although they did not arrive
+    // together.
     if upstream.stall.isCertain != true { pop.receive(reply, at: Instant(now)) }
     link.wire?.pop = nil
     return true

@@ -27,8 +27,8 @@ final class PopOffset {
     (self.number, self.untilMilliseconds, self.lookups) = (number, untilMilliseconds, lookups)
   }
 
-  /// Handles the old master's reply to `INFO`. One that arrives later than the pop's proves
-  /// nothing, because `CLIENT PAUSE` may have delayed it.
+  /// Handles the old master's reply to `INFO`. A reply that arrives later than the pop's reply
+  /// proves nothing, because `CLIENT PAUSE` may have delayed it.
   func receive(_ reply: UnsafeRawBufferPointer, at now: Instant) {
     guard answered == now, let progress = ReplicationProgress(reply),
       let acknowledged = progress.replicas.compactMap(\.offset).max(),

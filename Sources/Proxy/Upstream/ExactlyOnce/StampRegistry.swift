@@ -84,7 +84,7 @@ struct StampRegistry {
   ///
   /// - Parameters:
   ///   - link: The link's index. Successive connections share its counters.
-  ///   - earlierCount: How many of its stamps may be in flight.
+  ///   - earlierCount: How many of the link's stamps may be in flight.
   mutating func issue(for link: Int, after earlierCount: Int) -> Stamp? {
     current?.number += 1
     guard let writer = current else { return nil }

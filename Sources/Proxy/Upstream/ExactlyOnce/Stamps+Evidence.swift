@@ -52,7 +52,7 @@ extension Stamps {
     let second = reader.withArguments(context.withoutRewrites(command)) {
       SecondReply(to: $0, in: table)
     }
-    // Any other reply can differ from the lost one.
+    // Strict replay accepts only `OK`, because any other reply can differ from the lost one.
     if configuration.replay == .strict, second?.constant != .simple("OK") { return nil }
     return isChangedLater && second?.constant == nil ? nil : second
   }

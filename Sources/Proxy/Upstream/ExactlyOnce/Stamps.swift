@@ -49,8 +49,8 @@ struct Stamps: UpstreamComponent {
 
   let upstream: Upstream
 
-  /// Renews the key's TTL behind the writes that await replicas. Session commands and blocking pops
-  /// have no stamp, and the guard finds the newest disk by that TTL.
+  /// Renews the stamp key's TTL after writes that await replicas. The guard finds the newest disk
+  /// by that TTL, and session commands and blocking pops have no stamp that would renew it.
   func markTime(on link: Link) {
     guard now - upstream.stampState.timeMarkedAt >= Self.timeMarkIntervalMilliseconds,
       let key = upstream.stampState.registries[link.prepared.database]?.key

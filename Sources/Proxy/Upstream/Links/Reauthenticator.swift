@@ -68,8 +68,9 @@ struct Reauthenticator: UpstreamComponent {
     link.reauthentication = Reauthentication(
       credentials: credentials, replyNumber: link.queue.countAtEnd)
     // Redis 7.2 and later send no error for a rejected `AUTH` while earlier replies are unsent
-    // (`acl.c`, `addAuthErrReply`), so each later client would get the next one's reply. `HELLO`
-    // reveals that gap, because every user may run it at any time, and it returns a map.
+    // (`acl.c`, `addAuthErrReply`), so each later command would get the reply to the command after
+    // it. `HELLO` reveals that gap, because every user may run it at any time, and it returns a
+    // map.
     for command in [Self.auth(credentials), .command(["HELLO"])] {
       command.withUnsafeBytes { upstream.enqueue($0, client, 0, .own, on: link) }
     }

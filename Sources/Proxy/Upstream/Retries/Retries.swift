@@ -291,7 +291,7 @@ struct Retries: UpstreamComponent {
 
   /// Answers with the master's own error, after it has rejected the command until the deadline.
   private func endRefused(_ command: DeferredCommand, _ refusal: [UInt8]) {
-    // The app has sent no script, so it could not recover from `NOSCRIPT`.
+    // The script is Holdfast's own, so the app could not recover from `NOSCRIPT`.
     if command.due.kind == .sessionCall, refusal.withUnsafeBytes(ServerReply.isScriptNotStarted) {
       let reason = "a session script was not loaded in time; the ACL must allow SCRIPT LOAD"
       return end(command, .unexecuted(ErrorReply.noMaster(reason)))

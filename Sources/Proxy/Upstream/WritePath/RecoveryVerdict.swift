@@ -3,7 +3,7 @@
 /// What happens to a command or transaction whose connection or master was lost.
 enum RecoveryVerdict: Equatable {
   enum Reason {
-    /// It may have taken effect, and must not do so twice.
+    /// The command may have taken effect, and must not do so twice.
     case mayHaveRun
     /// A retry would overtake a later write of the same client.
     case superseded
@@ -23,7 +23,7 @@ enum RecoveryVerdict: Equatable {
 struct RecoveryEvidence {
   /// Whether the master has the write; nil while that is being looked up.
   var finding: Stamp.Finding? = .unknown
-  /// The reply to deliver if it does.
+  /// The reply to deliver if the master has the write.
   var reply: WriteAttempt.Reply?
   /// Subscribers may have a message although no replica does.
   var publishes = false
@@ -31,9 +31,9 @@ struct RecoveryEvidence {
 
   var provesNoEffect: Bool { finding == .absent && !publishes }
 
-  /// The one answer to "may this write be repeated?".
+  /// Decides whether a write may be retried.
   ///
-  /// - Parameter isRepeatable: Whether it was never sent, or may take effect twice.
+  /// - Parameter isRepeatable: Whether the write was never sent, or may take effect twice.
   func recoveryVerdict(isRepeatable: Bool, isSuperseded: Bool = false) -> RecoveryVerdict {
     if isSuspectedOfHang { return .uncertain(.suspectedOfHang) }
     guard let finding else { return .awaitLookup }

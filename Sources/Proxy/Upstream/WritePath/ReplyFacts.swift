@@ -35,7 +35,7 @@ struct ReplyFacts {
   var failoverWait: Milliseconds = 0
   /// Whether the write lease had ended when the reply arrived.
   var needsWriteLease = false
-  /// Whether it has a ``PopOffset``, and so stays held while a new master is asked about it.
+  /// Whether the reply has a ``PopOffset``, and so stays held while a new master is asked about it.
   var isMeasuredPop = false
   var progress = Progress()
 
