@@ -14,13 +14,13 @@ extension Doctor {
     + "+client|unblock +client|tracking +client|trackinginfo +client|caching +client|getredir "
     + "+acl|cat +acl|genpass +acl|whoami +acl|dryrun"
 
-  /// An ACL cannot deny one channel. To exclude `__sentinel__:hello`, these allow the names that do
-  /// not begin with `__sen`, or do not end with `o`.
+  /// An ACL cannot deny one channel. To exclude `__sentinel__:hello`, these rules allow the channel
+  /// names that do not begin with `__sen`, or do not end with `o`.
   static let channelRules: String = "&[^_]* &_[^_]* &__[^s]* &__s[^e]* &__se[^n]* &*[^o]"
 
-  /// The rule that allows every subscription. Redis compares a `PSUBSCRIBE` pattern literally
-  /// with the user's (`acl.c`, `ACLCheckChannelAgainstList`), so it takes `allchannels`. Where
-  /// sentinels may be listening, a selector (Redis 7.0) withholds that from `PUBLISH`.
+  /// The rule that allows every subscription. Redis compares a `PSUBSCRIBE` pattern literally with
+  /// the user's patterns (`acl.c`, `ACLCheckChannelAgainstList`), so `allchannels` is required.
+  /// Where sentinels may be listening, a selector (Redis 7.0) withholds that from `PUBLISH`.
   package static func subscriptionRule(in kind: DeploymentKind) -> String {
     kind == .cluster ? "allchannels" : "(+subscribe +psubscribe +ssubscribe allchannels)"
   }

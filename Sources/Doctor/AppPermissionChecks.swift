@@ -6,7 +6,7 @@ package struct AppCommand: Sendable, Equatable {
   package let name: String
   /// The minimum number of arguments after the name.
   let argumentCount: Int
-  /// The setting that asks for it; nil if none does.
+  /// The setting that asks for this command; nil if none does.
   let setting: String?
 
   package init(_ name: String, argumentCount: Int, setting: String?) {
@@ -17,8 +17,8 @@ package struct AppCommand: Sendable, Equatable {
 }
 
 extension DeploymentFacts {
-  /// What apps need of the daemon's user. Their trials include writes, so they are only for
-  /// `ACL DRYRUN`.
+  /// The permissions that apps need the daemon's user to have. Their trial commands include writes,
+  /// so use them only with `ACL DRYRUN`.
   package var appPermissions: [Permission] {
     let subscribing: String = Doctor.subscriptionRule(in: kind)
     let channel = "_holdfast:doctor"
@@ -77,7 +77,7 @@ extension Doctor {
     }
   }
 
-  /// What to grant where `ACL DRYRUN` cannot tell whether it is missing.
+  /// Advice on what to grant if `ACL DRYRUN` is not available to find the missing permissions.
   static func uncheckedAppNeeds(_ facts: DeploymentFacts) -> String {
     let names: [String] = facts.appCommands.filter { $0.setting != nil }.map(\.name)
     let rules: String = Permission.rules(allowing: names).joined(separator: " ")

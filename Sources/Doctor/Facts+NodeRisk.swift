@@ -32,7 +32,7 @@ extension DeploymentFacts {
         reason: "\(node.address) has no valid masterauth, so it could not follow a new master",
         advice: "Run `holdfast doctor` for the fix.")
     }
-    // If a master lacks the command too, a failover changes nothing.
+    // Ignore commands that a master lacks too, because a failover would not make that worse.
     let masters = reachableNodes.filter { $0.role == "master" }
     let unused = masters.flatMap(\.unusableCommands) + ["SLAVEOF", "CONFIG"]
     guard masters.contains(where: { $0.missingPermissions != nil }),
@@ -43,7 +43,8 @@ extension DeploymentFacts {
       advice: "Run `holdfast doctor` for the fix.")
   }
 
-  /// No command shows which names a sentinel knows.
+  /// The operator has to confirm this, because no command shows which renamed commands a sentinel
+  /// knows.
   private static let renamingAdvice =
     "If every sentinel has the new name (sentinel rename-command), set "
     + "sentinel.knowsRenamedCommands: true instead."

@@ -11,7 +11,7 @@ package struct DeploymentFacts: Sendable, Equatable {
     package var port: Int
     /// Why it gave no answer; nil where it answered.
     package var failure: String?
-    /// Whether `holdfast guard start` answers on its port instead.
+    /// Whether `holdfast guard start` answers on the node's port instead of Redis.
     package var isHeldByGuard = false
     /// The lines of `INFO`.
     package var info: [String: String] = [:]
@@ -45,7 +45,8 @@ package struct DeploymentFacts: Sendable, Equatable {
     package var isOpen: Bool?
     /// Whether it has a password for the master that it may have to follow; nil if unknown.
     package var hasMasterPassword: Bool?
-    /// Which node rejects its `masterauth` or requires one, and how; nil if none is known to.
+    /// Which node rejects this node's `masterauth`, or requires one that it lacks, and with what
+    /// error; nil if no such node is known.
     package var masterPasswordRefusal: String?
     /// Commands that Holdfast or sentinels need, and that a node does not have.
     package var absentCommands: [String] = []

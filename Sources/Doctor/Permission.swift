@@ -34,7 +34,7 @@ package struct Permission: Sendable, Hashable {
   /// shorten the failover. Fast failover also works without this permission.
   package static let clientPause = Permission("CLIENT PAUSE", ["invalid"])
 
-  /// A switchover with Sentinel pauses the master only if it can end that pause. This has no
+  /// A switchover with Sentinel pauses the master only if it can end that pause. The command has no
   /// harmless form, so only `ACL DRYRUN` can check it.
   package static let clientUnpause = Permission("CLIENT UNPAUSE")
 

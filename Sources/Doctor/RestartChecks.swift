@@ -25,7 +25,8 @@ extension Doctor {
     }
   }
 
-  /// A guard corrects the role in the file before the node starts.
+  /// Guarded nodes are exempt, because the guard corrects the role in the file before the node
+  /// starts.
   private static let unsavedRole: Check = { facts in
     guard facts.kind == .sentinel else { return [] }
     return facts.reachableNodes.filter { $0.deniesConfigRewrite && $0.isGuarded != true }.map {

@@ -8,7 +8,8 @@ package enum TransactionReplay: Sendable {
   /// The node does not tell what its default user may run.
   case unknown
 
-  /// `off` comes with the permissions, so that they can never open a node to anonymous clients.
+  /// The command also sets `off`, so that these permissions can never open a node to anonymous
+  /// clients.
   package static let fix: [String] = ["ACL", "SETUSER", "default", "off", "~*", "&*", "+@all"]
 
   static let advice: String =

@@ -40,7 +40,8 @@ struct StateFile: Sendable {
     guard rename(draft, path) == 0 else { throw Self.failure("replace", path) }
   }
 
-  /// Adds to an existing file, and returns whether that succeeded. A crash can leave a part.
+  /// Adds to an existing file, and returns whether that succeeded. A crash can leave a partial
+  /// write.
   func append(_ bytes: [UInt8]) -> Bool {
     let descriptor = open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
     guard descriptor >= 0 else { return false }

@@ -13,7 +13,8 @@ extension Snapshot {
       status.layout?.shards[index].minReplicasToWrite = minReplicasToWrite ?? 1
     }
     guard let placement = status.redundancy(settings.durability.writeRule) else { return nil }
-    // An expired certificate also explains why a server has not returned.
+    // An expired certificate is reported first, because it also explains why a server has not
+    // returned.
     return certificateRisk ?? (placement.isAtRisk ? placement : nodeRisk ?? placement)
   }
 

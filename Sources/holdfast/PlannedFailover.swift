@@ -13,7 +13,7 @@ struct PlannedFailover {
   /// Sentinel reads roles every 10 s: once or twice to demote a former master, and once afterward.
   private static let settleSecondsMax: Int64 = 35
   private static let delayMillisecondsMax: Int64 = 10_000
-  /// Outages can follow the failover's own report.
+  /// How many recent reports to search, because outage reports can follow the failover's own.
   private static let recentCount = 4
   private static let correctionMilliseconds: Int64 = 500
 
@@ -45,8 +45,8 @@ struct PlannedFailover {
 
   init(_ connection: DaemonConnection) { self.connection = connection }
 
-  /// Tells the daemon how to treat a lagging replica. Returns whether its check replaces the test
-  /// write, which it does if it can pause the master.
+  /// Tells the daemon how to treat a lagging replica. Returns whether the daemon's check replaces
+  /// the test write, which is the case if the daemon can pause the master.
   mutating func delegateLagCheck(allowsLag: Bool) throws -> Bool {
     let answer = try connection.command(["HOLDFAST.DRILL", "PAUSES"])
     // An older daemon knows neither this question nor the options.
@@ -55,8 +55,8 @@ struct PlannedFailover {
     return answer.integerValue == 1
   }
 
-  /// Waits out a master's brief silence, because a switchover is the remedy for it, and the fence
-  /// that a refused handover leaves behind.
+  /// Returns the status after waiting for two brief conditions to end: a silent master, for which a
+  /// switchover is the remedy, and the fence that a refused handover leaves behind.
   func statusAfterSilence() throws -> Fields {
     let end = HostClock.uptimeMilliseconds + Self.silenceMillisecondsMax
     let first = Fields(try connection.ask(["HOLDFAST.STATUS"]))
@@ -214,7 +214,7 @@ struct PlannedFailover {
   }
 
   /// Requests the failover, and returns the number of the last report before it. Waits while the
-  /// sentinels have not caught up with the previous one.
+  /// sentinels have not caught up with the previous failover.
   private func request(
     from master: String, _ progress: Progress?, _ currentLag: () throws -> String?
   ) throws -> Int64 {

@@ -142,7 +142,8 @@ struct Daemon {
         kept > 0 ? "stopped; client connections kept for the new process: \(kept)" : "stopped"))
     _ = events.journal.flush(timeoutMilliseconds: 1000)
     gateway.end()
-    // Requests are waiting for the new process, and an idle TLS client never confirms a close.
+    // Limit the time for closing: requests are waiting for the new process, and an idle TLS client
+    // never confirms a close.
     Task {
       try await Task.sleep(for: Self.closingTimeMax)
       _exit(0)

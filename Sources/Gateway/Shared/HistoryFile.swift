@@ -30,7 +30,8 @@ final class HistoryFile: Sendable {
     file = StateFile(path: "\(directory.path)/master-history")
     let bytes: [UInt8] = file.read(bytesMax: Self.bytesMax) ?? []
     saved = Self.parse(String(decoding: bytes, as: UTF8.self)) ?? []
-    // If this process crashes, the file must not claim to cover its writes.
+    // Mark the file as not final now, so that after a crash it does not claim to cover this
+    // process's writes.
     if !saved.isEmpty { save(saved, isFinal: false) }
   }
 
@@ -50,7 +51,7 @@ final class HistoryFile: Sendable {
     guard !isScheduled else { return }
     queue.async {
       guard let text = self.pending.withLockedValue({ $0.take() }) else { return }
-      // ``HostRevocations`` reports an unusable directory.
+      // Errors are ignored here, because ``HostRevocations`` reports an unusable directory.
       try? self.file.replace(with: [Array(text.utf8)])
     }
   }

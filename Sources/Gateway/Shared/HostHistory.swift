@@ -18,7 +18,7 @@ package final class HostHistory: Sendable {
     }
   }
 
-  /// Supports one reader, which calls ``finish(_:with:)`` for each.
+  /// Supports one reader, which calls ``finish(_:with:)`` for each check.
   package let checks: AsyncStream<Check>
   private let continuation: AsyncStream<Check>.Continuation
   private let file: HistoryFile?

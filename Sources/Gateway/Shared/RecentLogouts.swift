@@ -9,12 +9,14 @@ import Sessions
 /// Each line of the file `logouts` has a Unix time in milliseconds, `1` for an explicit logout or
 /// else `0`, and a line of a ``RevocationFile``.
 ///
-/// A power cut takes the last logouts from Redis, so explicit ones are appended immediately.
+/// Redis can lose the last logouts in a power cut, so explicit logouts are appended to the file
+/// immediately.
 final class RecentLogouts: Sendable {
   /// Each kind has its own limit, so that a flood of one kind displaces no other.
   private enum Kind {
     case logout
-    /// A logout everywhere that found no session. Its epoch still revokes unindexed ones.
+    /// A logout of all of a user's sessions that found none. Its epoch still revokes sessions that
+    /// are not indexed.
     case epochOnly
     case markerOnly
     case sideEffect
@@ -63,7 +65,8 @@ final class RecentLogouts: Sendable {
     }
   }
 
-  /// For each kind. Leaves room among the pending revocations for those that were never confirmed.
+  /// The limit for each kind. It leaves room among the pending revocations for those that were
+  /// never confirmed.
   private static let countMax = 2000
   /// Much shorter than the life of a logout marker, which makes a needless repeat harmless.
   private static let ageMillisecondsMax: Int64 = 86_400_000

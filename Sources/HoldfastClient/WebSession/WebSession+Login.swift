@@ -115,7 +115,7 @@ extension WebSession {
       forget(becoming: state)
       return false
     }
-    // The login lives on under an id that only a repeated request has.
+    // Another request has moved the login to a new id, so only a retry of this request can end it.
     if hasFormerData, stored.user != nil {
       throw HoldfastError.lockBusy(remainingMilliseconds: nil)
     }

@@ -113,7 +113,8 @@ extension WebSession {
     if isRenewalDue || hasNewLifetime || stored.id != givenID { sendsCookie = true }
   }
 
-  /// Merges by key. Changes are compared first, because the daemon's merge reports no overwrite.
+  /// Saves the session, and merges concurrent changes by key. The changes are compared here first,
+  /// because the daemon's merge does not report an overwrite.
   private func write(_ stored: Stored) async throws {
     let mayOverwrite = lock != nil || lockPolicy != .skip || !settings.locksSessions
     var (data, version) = (values.object, stored.version)

@@ -61,7 +61,8 @@ public actor WebSession {
   var values = SessionValues()
   var lock: (id: SessionID, token: LockToken)?
   var lockPolicy: LockPolicy?
-  /// The data is from before the wait for the lock, during which another request changed the id.
+  /// Whether the data was read before a wait for the lock, during which another request changed the
+  /// session's id.
   var hasFormerData = false
   var sendsCookie = false
   /// Applies only if the request ends without a session.
@@ -73,7 +74,7 @@ public actor WebSession {
   private var waiters: [CheckedContinuation<Void, Never>] = []
 
   var store: any WebSessionStore { manager.store }
-  /// The store, if it is the daemon. Only there do combined commands save round trips.
+  /// The store, if it is the daemon. Combined commands save round trips only with that store.
   var client: HoldfastClient? { store as? HoldfastClient }
   var settings: WebSessionSettings { manager.settings }
   var stored: Stored? { if case .live(let stored) = state { stored } else { nil } }

@@ -33,7 +33,7 @@ public struct WebSessionSettings: Sendable {
   public var locksSessions = false
   /// How long a request may hold the lock. The default is 30 seconds.
   public var lockTimeout = Duration.seconds(30)
-  /// How long a request waits for another one's lock, before it fails with
+  /// How long a request waits for another request's lock before it fails with
   /// ``HoldfastError/lockBusy(remainingMilliseconds:)``. If `nil`, this is ``lockTimeout``.
   ///
   /// With zero, a busy session fails immediately. A failover still only pauses the request.

@@ -16,7 +16,7 @@ final class CertificateWatch: Sendable {
   private static let serverInterval = Duration.seconds(600)
   /// The same after an attempt that got no certificate.
   private static let retryInterval = Duration.seconds(60)
-  /// The same from just before the expiry, so that status soon shows a renewal.
+  /// The interval from just before the expiry on, so that status soon shows a renewal.
   private static let expiredInterval = Duration.seconds(10)
 
   private let files = Mutex<[String: Int]>([:])

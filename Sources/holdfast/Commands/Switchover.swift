@@ -72,7 +72,7 @@ struct Switchover: ParsableCommand {
     }
     var failover = PlannedFailover(connection)
     let old = try failover.settledMaster(status)
-    // Fails without the socket's password.
+    // Fail early if the socket's password is missing.
     _ = try connection.ask(["HOLDFAST.DURABILITY"])
     let needsTestWrite = try !failover.delegateLagCheck(allowsLag: force) && !force
     if needsTestWrite, let lag = try PlannedFailover.replicaLag(common, format) {
