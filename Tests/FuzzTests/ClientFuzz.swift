@@ -191,6 +191,8 @@ final class ClientFuzz {
     for client in clients { client.conclude() }
     for client in clients { host.rig.leave(client.connection) }
     host.advance(60_000, step: 2000)
+    // A pending revocation is retried until it is confirmed, so the last step may have begun one.
+    for _ in 0..<10 where !host.leftovers.isEmpty { host.advance(100, step: 100) }
     problems += host.leftovers
   }
 
