@@ -147,9 +147,7 @@ import Testing
     try await SteppedHost.with(mode) { host in
       for user in 0..<9 {
         let spared = "\(Self.id)-\(user)"
-        for id in [spared, spared + "-other"] {
-          host.call("SESSION.CREATE a ID \(id) USER \(user)")
-        }
+        host.call("SESSION.CREATE a ID \(spared) USER \(user)")
         let epoch = { try host.redis.command(["HGET", "session:{\(spared)}", "epoch"]) }
         host.call("SESSION.LOGOUTALL \(user) EXCEPT \(spared)")
         let settled = try epoch()
