@@ -34,11 +34,11 @@ def run_visits(mode: str, rounds: int) -> list[Results]:
     runs = []
     with labs.create(Setup.for_round(0, is_cluster=mode == "cluster", timeout_milliseconds=30_000)) as lab:
         lab.start_replicated()
-        host, (master_host, port) = lab.add_app_host(), lab.first_master.address
+        host, node = lab.add_app_host(), lab.first_master
         lab.delay_packets(ROUND_TRIP_SECONDS / 2, jitter=0)
-        with lab.network.inside(host), resp.Connection((master_host, port)) as master:
+        with lab.network.inside(host), resp.Connection((node.host, node.port)) as master:
             addresses = {"holdfast": lab.start_holdfastd(settings=lab.recommended_settings()).socket,
-                         "phpredis": f"{master_host}:{port}"}
+                         "phpredis": f"{node.host}:{node.port}"}
             stores = [store for where, store in COLUMNS if where == mode]
             for _, locks, store in itertools.product(range(rounds), "01", stores):
                 command = ["php", str(HERE / "visit.php"), store, addresses[store], locks]

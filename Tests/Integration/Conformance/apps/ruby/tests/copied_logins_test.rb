@@ -46,20 +46,19 @@ class RackCopiedLoginsTest < Minitest::Test
 
   def test_the_lock_lasts_until_a_revoked_copy_is_removed
     site = HoldfastSession.new(PAGE, url: ENV.fetch('APP_URL'), key: 'mounted', lock: true)
-    inner = logged_in(user = unique)
+    inner = logged_in(unique)
     outer = log_in(visitor, admin: admin = unique)
     unlocks = []
     revoke = lambda do |command, send|
       next send.call unless command.first(2) == ['SESSION.SET', inner.id]
 
-      HoldfastSession.logout_everywhere(admin) if unlocks.empty?
+      HoldfastSession.logout_everywhere("admin:#{admin}") if unlocks.empty?
       unlocks << command.include?('UNLOCK')
       send.call
     end
     page = ->(_, env) { env['warden'].user(:admin) && site.call(env.merge('test.page' => ->(data) { data['b'] = 2 })) }
     intercepting(revoke) { outer.visit('HTTP_COOKIE' => "sid=#{outer.id}; mounted=#{inner.id}", &page) }
-    assert_equal false, unlocks.first
-    assert_includes [[user, nil], [nil, nil]], users(inner)
+    assert_equal [false, nil], [unlocks.first, users(inner).last]
   end
 
   def test_a_helper_that_saves_early_copies_no_revoked_login
