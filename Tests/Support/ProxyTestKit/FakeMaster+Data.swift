@@ -36,6 +36,7 @@ extension FakeConnection {
       outbox.writeArrayHeader(command.count - 1)
       for name in command.dropFirst() { write(name == "sessions:layout" ? "braces" : self[name]) }
     // The fake has no sorted sets.
+    case "EXISTS": outbox.writeInteger(Int64(command.dropFirst().count { self[$0] != nil }))
     case "ZREM", "UNLINK": outbox.writeInteger(0)
     case "ZRANGE": outbox.writeArrayHeader(0)
     case "TIME": outbox.write(.array([.text("1800000000"), .text("0")]), version)
