@@ -221,15 +221,12 @@ final class DaemonBackend implements Backend
         array $others,
         array $expected
     ): mixed {
-        try {
-            return $this->connection->call([...$command, ...$preferred ?? $others], $expected);
-        } catch (UnsupportedException $error) {
-            return $preferred === null ? throw $error : $this->connection->call([...$command, ...$others], $expected);
-        }
+        $reply = $preferred === null ? null : $this->tryCall([...$command, ...$preferred], $expected);
+        return $reply ?? $this->connection->call([...$command, ...$others], $expected);
     }
 
     /**
-     * Returns null if the daemon is too old for the command.
+     * Returns null if the daemon is too old for the command, whose own reply must never be nil.
      *
      * @param list<string|int> $command
      * @param list<string> $expected
