@@ -10,7 +10,7 @@ import Testing
 @testable import Proxy
 
 /// A worker and its lock table with in-sync durability, on a network that moves one round trip at a
-/// time. The clock stands still, so no background traffic disturbs the count.
+/// time. The clock does not advance, so no background traffic disturbs the count.
 final class SteppedHost {
   enum Mode: CaseIterable { case sentinel, cluster }
 
