@@ -15,6 +15,8 @@ from process_lab import poll
 
 AWAITED = "writes wait for the sick replica"
 WRITE_COUNT = 20
+# A throttled replica keeps up for 40 ms at a time, which is long enough for all the writes unless they are spread out.
+WRITE_GAP_SECONDS = 0.05
 # Longer than any case, so that the sentinels never record the lag.
 INFO_MILLISECONDS = 600_000
 # A cluster's replica stands for election once in this time. A new daemon cannot know whether it just has.
@@ -55,8 +57,12 @@ def throttled(lab: HostLab, settings: list[str]) -> Symptoms:
             _wait_until_named(app, replica)
         barred = began + BARRED_SECONDS - time.monotonic() if lab.setup.is_cluster else 0
         wait_for_writes(apps, max(barred, 2 * CALM_SECONDS))
+        overtaking = 0
+        for _ in range(WRITE_COUNT):
+            overtaking += _is_acknowledged_without(replica, lab, apps[0])
+            time.sleep(WRITE_GAP_SECONDS)
         # Without the setting, a write can still overtake the replica right after the servers have seen it lag.
-        if sum(_is_acknowledged_without(replica, lab, apps[0]) for _ in range(WRITE_COUNT)) < WRITE_COUNT / 4:
+        if overtaking < WRITE_COUNT / 2:
             return {AWAITED: replica.name}
         lab.first_master.kill()
         wait_for_writes(apps, CALM_SECONDS)
