@@ -22,6 +22,202 @@ let commit: String = {
   return !given.isEmpty && given.allSatisfy(\.isHexDigit) ? String(given.prefix(12)) : "unknown"
 }()
 
+/// Places each target in its subdirectory of `directory`, and gives it the common Swift settings.
+func modules(in directory: String, _ targets: [Target]) -> [Target] {
+  for target in targets {
+    target.path = "\(directory)/\(target.name)"
+    if target.type != .system { target.swiftSettings = strict }
+  }
+  return targets
+}
+
+// The layers, from the bottom up. Sources/README.md shows which may import which.
+let base = modules(
+  in: "Sources/Base",
+  [
+    .target(name: "RESP"),
+    .target(name: "HoldfastJSON"),
+    .target(name: "Platform"),
+    // Text formatting, and suggestions for misspelled names.
+    .target(name: "Wording", dependencies: ["RESP"]),
+    // The commit of this build. Only executables depend on it, so a new one recompiles little.
+    .target(name: "CBuildCommit", cSettings: [.define("BUILD_COMMIT", to: "\"\(commit)\"")]),
+    .target(name: "BuildInfo", dependencies: ["CBuildCommit", "Wording"]),
+    // Two small clients: a blocking one, which needs no NIO, and a pipelined one.
+    .target(name: "RESPBlockingClient", dependencies: ["RESP"]),
+    .target(
+      name: "RESPClient", dependencies: ["RESP", .product(name: "NIOCore", package: "swift-nio")]),
+    .target(name: "Resolver", dependencies: nio),
+    .target(
+      name: "TLSClient", dependencies: [.product(name: "NIOCore", package: "swift-nio"), nioTLS]),
+    .target(
+      name: "Systemd",
+      dependencies: ["CLinux", "CSystemd", "Platform", "RESP", "Wording"]),
+    .systemLibrary(name: "CLinux"),
+    .systemLibrary(
+      name: "CSystemd", pkgConfig: "libsystemd", providers: [.apt(["libsystemd-dev"])]),
+    .systemLibrary(name: "CYAML", providers: [.apt(["libyaml-dev"])]),
+    .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
+  ])
+
+// Decisions and the data path's state machines, without I/O.
+let core = modules(
+  in: "Sources/Core",
+  [
+    .target(name: "Failover"),
+    .target(name: "Doctor", dependencies: ["Failover"]),
+    .target(
+      name: "Sessions",
+      dependencies: [
+        "CZlib", "HoldfastJSON", "RESP", .product(name: "Crypto", package: "swift-crypto"),
+        .product(name: "HeapModule", package: "swift-collections"),
+      ]),
+    .target(
+      name: "Proxy",
+      dependencies: [
+        "Failover", "Platform", "RESP", "Sessions", "Wording",
+        .product(name: "DequeModule", package: "swift-collections"),
+        .product(name: "Histogram", package: "hdrhistogram-swift"),
+      ]),
+  ])
+
+let daemon = modules(
+  in: "Sources/Daemon",
+  [
+    .target(
+      name: "Monitor",
+      dependencies: [
+        "Doctor", "Failover", "Platform", "RESP", "RESPClient", "Resolver", "TLSClient", nioTLS,
+      ] + nio),
+    .target(
+      name: "Gateway",
+      dependencies: [
+        "CLinux", "Failover", "Platform", "Proxy", "RESP", "Resolver", "Sessions", "TLSClient",
+        nioTLS,
+        .product(name: "NIOTLS", package: "swift-nio"),
+      ] + nio),
+    .target(
+      name: "Settings",
+      dependencies: [
+        "CYAML", "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Systemd",
+        "Wording", nioTLS, .product(name: "NIOCore", package: "swift-nio"),
+      ]),
+    // Administrative commands, logs, metrics, the status page and reloads.
+    .target(
+      name: "Operations",
+      dependencies: [
+        "Doctor", "Failover", "Gateway", "Platform", "Proxy", "RESP", "Resolver", "Monitor",
+        "Sessions", "Settings", "Systemd", "Wording", nioTLS,
+        .product(name: "Histogram", package: "hdrhistogram-swift"),
+        .product(name: "NIOHTTP1", package: "swift-nio"),
+        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+      ] + nio),
+    .executableTarget(
+      name: "holdfastd",
+      dependencies: [
+        "BuildInfo", "CLinux", "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver",
+        "Monitor", "Sessions", "Settings", "Systemd", "Wording", nioTLS,
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+        .product(name: "UnixSignals", package: "swift-service-lifecycle"),
+        .product(name: "Logging", package: "swift-log"),
+      ] + nio,
+      // A shared libdispatch must find the replacement in ThreadPriority.swift.
+      linkerSettings: [.unsafeFlags(["-Xlinker", "--export-dynamic-symbol=setpriority"])]),
+  ])
+
+let tools = modules(
+  in: "Sources/Tools",
+  [
+    // `holdfast init`: checks a deployment and writes a configuration file for it.
+    .target(
+      name: "Setup",
+      dependencies: [
+        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "Resolver", "Monitor", "Settings",
+        "Wording", nioTLS,
+      ]),
+    // `holdfast cluster migrate`: copies a master's data to a cluster.
+    .target(
+      name: "Migration",
+      dependencies: [
+        "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Settings", "Setup",
+        "Wording",
+      ]),
+    // `holdfast guard`: hooks for starting and stopping a Redis node.
+    .target(
+      name: "ServerGuard",
+      dependencies: [
+        "Failover", "Monitor", "Platform", "RESP", "Settings", "Setup", "Wording", nioTLS,
+      ] + nio),
+    .executableTarget(
+      name: "holdfast",
+      dependencies: [
+        "BuildInfo", "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient",
+        "ServerGuard", "Setup", "Wording",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+      ]),
+  ])
+
+// For apps in Swift.
+let client = modules(
+  in: "Sources/Client",
+  [
+    .target(
+      name: "HoldfastClient", dependencies: ["HoldfastJSON", "RESP", "RESPClient"] + nio),
+    .target(
+      name: "HoldfastClientCodable", dependencies: ["HoldfastClient"]),
+    .target(
+      name: "HoldfastHummingbird",
+      dependencies: [
+        "HoldfastClient",
+        .product(
+          name: "Hummingbird", package: "hummingbird", condition: .when(traits: ["Hummingbird"])),
+        .product(
+          name: "HTTPTypes", package: "swift-http-types",
+          condition: .when(traits: ["Hummingbird"])),
+        .product(name: "Logging", package: "swift-log", condition: .when(traits: ["Hummingbird"])),
+        .product(name: "NIOCore", package: "swift-nio"),
+      ]),
+    .target(
+      name: "HoldfastObservability",
+      dependencies: [
+        "HoldfastClient",
+        .product(
+          name: "Logging", package: "swift-log", condition: .when(traits: ["Observability"])),
+        .product(
+          name: "Metrics", package: "swift-metrics", condition: .when(traits: ["Observability"])),
+        .product(
+          name: "Tracing", package: "swift-distributed-tracing",
+          condition: .when(traits: ["Observability"])),
+      ]),
+  ])
+
+let testSupport = modules(
+  in: "Tests/Support",
+  [
+    // Real Redis and Sentinel processes, for the demo, the tests and the benchmarks.
+    .target(
+      name: "RedisLab",
+      dependencies: ["Doctor", "Platform", "RESP", "RESPBlockingClient"]),
+    .executableTarget(
+      name: "holdfast-lab",
+      dependencies: [
+        "Doctor", "RESP", "RedisLab", "Wording",
+        .product(name: "ArgumentParser", package: "swift-argument-parser"),
+      ]),
+    // A worker with in-memory I/O.
+    .target(
+      name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"]),
+    // Seeded combinations of settings and faults, a workload, and the oracles that judge a run.
+    .target(
+      name: "Scenarios",
+      dependencies: ["Doctor", "Gateway", "Proxy", "RESP", "Sessions", "Settings", "TestSupport"]),
+    // Access to the project's files, temporary directories and seeded randomness.
+    .target(name: "TestSupport"),
+  ])
+
+let layers: [Target] = base + core + daemon + tools + client + testSupport
+
 let package = Package(
   name: "holdfast",
   // These platforms are for the client libraries. The daemon runs on Linux.
@@ -61,179 +257,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
     .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
   ],
-  targets: [
-    // Modules without I/O: the protocol, decisions and the data path's state machines.
-    .target(name: "RESP", swiftSettings: strict),
-    .target(name: "HoldfastJSON", swiftSettings: strict),
-    .target(name: "Failover", swiftSettings: strict),
-    .target(name: "Doctor", dependencies: ["Failover"], swiftSettings: strict),
-    .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
-    .target(
-      name: "Sessions",
-      dependencies: [
-        "CZlib", "HoldfastJSON", "RESP", .product(name: "Crypto", package: "swift-crypto"),
-        .product(name: "HeapModule", package: "swift-collections"),
-      ],
-      swiftSettings: strict),
-    .target(
-      name: "Proxy",
-      dependencies: [
-        "Failover", "Platform", "RESP", "Sessions", "Wording",
-        .product(name: "DequeModule", package: "swift-collections"),
-        .product(name: "Histogram", package: "hdrhistogram-swift"),
-      ],
-      swiftSettings: strict),
-
-    // Text formatting, and suggestions for misspelled names.
-    .target(name: "Wording", dependencies: ["RESP"], swiftSettings: strict),
-
-    // The commit of this build. Only executables depend on it, so a new one recompiles little.
-    .target(name: "CBuildCommit", cSettings: [.define("BUILD_COMMIT", to: "\"\(commit)\"")]),
-    .target(name: "BuildInfo", dependencies: ["CBuildCommit", "Wording"], swiftSettings: strict),
-
-    // Input and output.
-    .target(name: "Platform", swiftSettings: strict),
-    // Two small clients: a blocking one, which needs no NIO, and a pipelined one.
-    .target(name: "RESPBlockingClient", dependencies: ["RESP"], swiftSettings: strict),
-    .target(
-      name: "RESPClient", dependencies: ["RESP", .product(name: "NIOCore", package: "swift-nio")],
-      swiftSettings: strict),
-    .target(name: "Resolver", dependencies: nio, swiftSettings: strict),
-    .target(
-      name: "TLSClient", dependencies: [.product(name: "NIOCore", package: "swift-nio"), nioTLS],
-      swiftSettings: strict),
-    .target(
-      name: "Monitor",
-      dependencies: [
-        "Doctor", "Failover", "Platform", "RESP", "RESPClient", "Resolver", "TLSClient", nioTLS,
-      ] + nio,
-      swiftSettings: strict),
-    .systemLibrary(name: "CLinux"),
-    .target(
-      name: "Gateway",
-      dependencies: [
-        "CLinux", "Failover", "Platform", "Proxy", "RESP", "Resolver", "Sessions", "TLSClient",
-        nioTLS,
-        .product(name: "NIOTLS", package: "swift-nio"),
-      ] + nio,
-      swiftSettings: strict),
-    .systemLibrary(
-      name: "CSystemd", pkgConfig: "libsystemd", providers: [.apt(["libsystemd-dev"])]),
-    .target(
-      name: "Systemd",
-      dependencies: ["CLinux", "CSystemd", "Platform", "RESP", "Wording"],
-      swiftSettings: strict),
-    .systemLibrary(name: "CYAML", providers: [.apt(["libyaml-dev"])]),
-    .target(
-      name: "Settings",
-      dependencies: [
-        "CYAML", "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Systemd",
-        "Wording", nioTLS, .product(name: "NIOCore", package: "swift-nio"),
-      ],
-      swiftSettings: strict),
-    // Administrative commands, logs, metrics, the status page and reloads.
-    .target(
-      name: "Operations",
-      dependencies: [
-        "Doctor", "Failover", "Gateway", "Platform", "Proxy", "RESP", "Resolver", "Monitor",
-        "Sessions", "Settings", "Systemd", "Wording", nioTLS,
-        .product(name: "Histogram", package: "hdrhistogram-swift"),
-        .product(name: "NIOHTTP1", package: "swift-nio"),
-        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-      ] + nio,
-      swiftSettings: strict),
-    .executableTarget(
-      name: "holdfastd",
-      dependencies: [
-        "BuildInfo", "CLinux", "Failover", "Gateway", "Operations", "Proxy", "RESP", "Resolver",
-        "Monitor", "Settings", "Systemd", "Wording", nioTLS,
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
-        .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-        .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-        .product(name: "Logging", package: "swift-log"),
-      ] + nio,
-      swiftSettings: strict,
-      // A shared libdispatch must find the replacement in ThreadPriority.swift.
-      linkerSettings: [.unsafeFlags(["-Xlinker", "--export-dynamic-symbol=setpriority"])]),
-
-    // `holdfast init`: checks a deployment and writes a configuration file for it.
-    .target(
-      name: "Setup",
-      dependencies: [
-        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "Resolver", "Monitor", "Settings",
-        "Wording", nioTLS,
-      ],
-      swiftSettings: strict),
-    // `holdfast cluster migrate`: copies a master's data to a cluster.
-    .target(
-      name: "Migration",
-      dependencies: [
-        "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Settings", "Setup",
-        "Wording",
-      ],
-      swiftSettings: strict),
-    // `holdfast guard`: hooks for starting and stopping a Redis node.
-    .target(
-      name: "ServerGuard",
-      dependencies: [
-        "Failover", "Monitor", "Platform", "RESP", "Settings", "Setup", "Wording", nioTLS,
-      ] + nio,
-      swiftSettings: strict),
-    .executableTarget(
-      name: "holdfast",
-      dependencies: [
-        "BuildInfo", "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient",
-        "ServerGuard", "Setup", "Wording",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ],
-      swiftSettings: strict),
-
-    // For apps in Swift.
-    .target(
-      name: "HoldfastClient", dependencies: ["HoldfastJSON", "RESP", "RESPClient"] + nio,
-      swiftSettings: strict),
-    .target(
-      name: "HoldfastClientCodable", dependencies: ["HoldfastClient"], swiftSettings: strict),
-    .target(
-      name: "HoldfastHummingbird",
-      dependencies: [
-        "HoldfastClient",
-        .product(
-          name: "Hummingbird", package: "hummingbird", condition: .when(traits: ["Hummingbird"])),
-        .product(
-          name: "HTTPTypes", package: "swift-http-types",
-          condition: .when(traits: ["Hummingbird"])),
-        .product(name: "Logging", package: "swift-log", condition: .when(traits: ["Hummingbird"])),
-        .product(name: "NIOCore", package: "swift-nio"),
-      ],
-      swiftSettings: strict),
-    .target(
-      name: "HoldfastObservability",
-      dependencies: [
-        "HoldfastClient",
-        .product(
-          name: "Logging", package: "swift-log", condition: .when(traits: ["Observability"])),
-        .product(
-          name: "Metrics", package: "swift-metrics", condition: .when(traits: ["Observability"])),
-        .product(
-          name: "Tracing", package: "swift-distributed-tracing",
-          condition: .when(traits: ["Observability"])),
-      ],
-      swiftSettings: strict),
-
-    // Real Redis and Sentinel processes, for the demo, the tests and the benchmarks.
-    .target(
-      name: "RedisLab",
-      dependencies: ["Doctor", "Platform", "RESP", "RESPBlockingClient"],
-      swiftSettings: strict),
-    .executableTarget(
-      name: "holdfast-lab",
-      dependencies: [
-        "Doctor", "RESP", "RedisLab", "Wording",
-        .product(name: "ArgumentParser", package: "swift-argument-parser"),
-      ],
-      swiftSettings: strict),
-
+  targets: layers + [
     // Measures the scanners and the data path, without I/O.
     .executableTarget(
       name: "benchmarks",
@@ -242,20 +266,6 @@ let package = Package(
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       path: "Tests/Benchmarks/Sources/benchmarks", swiftSettings: strict),
-
-    // A worker with in-memory I/O.
-    .target(
-      name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"],
-      path: "Tests/Support/ProxyTestKit", swiftSettings: strict),
-
-    // Seeded combinations of settings and faults, a workload, and the oracles that judge a run.
-    .target(
-      name: "Scenarios",
-      dependencies: ["Doctor", "Gateway", "Proxy", "RESP", "Sessions", "Settings", "TestSupport"],
-      path: "Tests/Support/Scenarios", swiftSettings: strict),
-
-    // Access to the project's files, temporary directories and seeded randomness.
-    .target(name: "TestSupport", path: "Tests/Support/TestSupport", swiftSettings: strict),
 
     .testTarget(
       name: "RESPTests", dependencies: ["RESP", "TestSupport"], swiftSettings: strict),

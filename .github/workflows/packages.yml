@@ -22,7 +22,7 @@ jobs:
         run: |
           systemd/set-version --check
           if [ "$GITHUB_REF_NAME" != "v$(systemd/version)" ]; then
-            echo "The tag $GITHUB_REF_NAME does not match the version in Sources/Wording/Version.swift." >&2
+            echo "The tag $GITHUB_REF_NAME does not match the version in Sources/Base/Wording/Version.swift." >&2
             exit 1
           fi
       # The build containers may lack git.

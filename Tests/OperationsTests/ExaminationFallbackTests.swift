@@ -13,11 +13,11 @@ struct ExaminationFallbackTests {
   private typealias Server = DeploymentFacts.Server
 
   @Test func everyCommandOfTheScriptsIsChecked() throws {
-    let directory = Project.path("Sources/Sessions")
+    let directory = Project.path("Sources/Core/Sessions")
     var called: Set<String> = []
     for file in try FileManager.default.subpathsOfDirectory(atPath: directory)
     where file.hasSuffix(".swift") {
-      let parts = try Project.text("Sources/Sessions/\(file)").components(separatedBy: "call('")
+      let parts = try Project.text("Sources/Core/Sessions/\(file)").components(separatedBy: "call('")
       // The scripts tolerate the failure of a `pcall`.
       for (before, after) in zip(parts, parts.dropFirst()) where !before.hasSuffix("p") {
         called.insert(String(after.prefix { $0 != "'" }))

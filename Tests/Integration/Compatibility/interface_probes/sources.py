@@ -4,11 +4,7 @@ import re
 
 from .lab import PROJECT
 
-# These targets are tools for tests and demos.
-NOT_SHIPPED = {"RedisLab", "holdfast-lab"}
-
 
 def find_all(pattern):
     for path in sorted((PROJECT / "Sources").rglob("*.swift")):
-        if NOT_SHIPPED.isdisjoint(path.relative_to(PROJECT).parts):
-            yield from re.findall(pattern, path.read_text(encoding="utf-8"))
+        yield from re.findall(pattern, path.read_text(encoding="utf-8"))

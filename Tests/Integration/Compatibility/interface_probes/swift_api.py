@@ -24,7 +24,7 @@ def _library_modules():
 def _trait_gated_sources(module):
     """Returns the module's sources if they compile only with a package trait, which a default build leaves off."""
     traits = re.findall(r'\.trait\(\s*name: "(\w+)"', (PROJECT / "Package.swift").read_text())
-    texts = [path.read_text() for path in sorted((PROJECT / "Sources" / module).rglob("*.swift"))]
+    texts = [path.read_text() for path in sorted(PROJECT.glob(f"Sources/*/{module}/**/*.swift"))]
     return texts if any(f"\n#if {trait}\n" in text for text in texts for trait in traits) else []
 
 
@@ -81,7 +81,7 @@ def _with_former_names(lines):
     """A renamed type is still usable through its type alias, so its declarations also hold under that name."""
     former = {match[2]: match[1] for line in lines if (match := re.fullmatch(r"\w+: typealias (\w+) = (\w+)", line))}
     # Sessions is not a library, but Proxy's declarations use its types.
-    deprecated = (PROJECT / "Sources/Sessions/Deprecated.swift").read_text()
+    deprecated = (PROJECT / "Sources/Core/Sessions/Deprecated.swift").read_text()
     for old, current in re.findall(r"public typealias (\w+) = (\w+)", deprecated):
         lines = lines + [re.sub(rf"\b{current}\b", old, line) for line in lines]
     for line in lines:

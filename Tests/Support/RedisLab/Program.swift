@@ -17,7 +17,7 @@ package enum Program {
       let own = String(decoding: buffer[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
       candidates.append("\(parent(of: own))/\(name)")
     }
-    let package = parent(of: parent(of: parent(of: #filePath)))
+    let package = parent(of: parent(of: parent(of: parent(of: #filePath))))
     candidates += ["debug", "release"].map { "\(package)/.build/\($0)/\(name)" }
     guard let found = candidates.first(where: { access($0, X_OK) == 0 }) else {
       throw LabError.failed(
