@@ -213,7 +213,7 @@ let testSupport = modules(
       name: "Scenarios",
       dependencies: ["Doctor", "Gateway", "Proxy", "RESP", "Sessions", "Settings", "TestSupport"]),
     // Access to the project's files, temporary directories and seeded randomness.
-    .target(name: "TestSupport"),
+    .target(name: "TestSupport", dependencies: ["RedisLab"]),
   ])
 
 let layers: [Target] = base + core + daemon + tools + client + testSupport

@@ -5,14 +5,6 @@ import RedisLab
 import TestSupport
 import Testing
 
-extension Trait where Self == ConditionTrait {
-  static var needsRedis: Self {
-    .enabled(
-      if: TestRun.isScheduled || (try? RedisServer.find()) != nil,
-      "needs a Redis server: install redis-tools, or use Tests/run")
-  }
-}
-
 /// How many round trips between hosts each session command takes. A durable write needs two.
 @Suite(.needsRedis) struct RoundTripTests {
   /// One visit, in order. `A`, `B`, `C` and `D` are ids, `T` is the last token, and `H` a handle.

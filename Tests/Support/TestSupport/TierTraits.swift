@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import RedisLab
 import Testing
 
 extension Trait where Self == ConditionTrait {
@@ -11,6 +12,13 @@ extension Trait where Self == ConditionTrait {
   /// so a suspended test can wait minutes for a thread.
   package static var realTime: Self {
     .enabled(if: TestRun.isScheduled, "has deadlines that other tests would break: use Tests/run")
+  }
+
+  /// For a test that starts a server. `Tests/run` installs one, so there its absence is a failure.
+  package static var needsRedis: Self {
+    .enabled(
+      if: TestRun.isScheduled || (try? RedisServer.find()) != nil,
+      "needs a Redis server: install redis-tools, or use Tests/run")
   }
 
   /// Leaves a test to another tier or suite unless `isEnabled`. CI fails on a skip with any other

@@ -60,9 +60,9 @@ struct SubscriberGaps: WorkerComponent {
       && !client.pinned.subscriptions.wantsGaps && !isCeleryWorker(client.pinned.subscriptions)
   }
 
-  /// Recognizes a Celery worker's connection for control commands or events, which must stay open.
-  /// The worker would drop its other connections too, and with them any job that it has just
-  /// popped, and it has no results to reread.
+  /// Whether the connection subscribes only to Celery's control commands or events, as a worker's
+  /// does. It is never closed for a gap: the worker would then drop all its connections, and lose
+  /// any job that it has just popped. Unlike a caller, a worker waits for no task results.
   private func isCeleryWorker(_ subscriptions: Subscriptions) -> Bool {
     subscriptions.shardChannels.isEmpty
       && subscriptions.names.allSatisfy {

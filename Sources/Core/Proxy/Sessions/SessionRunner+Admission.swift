@@ -166,5 +166,4 @@ extension SessionRunner {
 
 extension SessionRunner {
   fileprivate var access: AccessControl { AccessControl(context: context) }
-  fileprivate var hostCommands: HostCommands { HostCommands(context: context) }
 }

@@ -29,9 +29,8 @@ final class ReadAhead {
 extension SessionRunner {
   /// Passes a lock command to the host, and starts its read if it has one.
   func handleLock(_ client: Client, _ request: SessionRequest, on shard: Upstream?) -> Disposition {
-    let host = HostCommands(context: context)
     guard let split = LockWithRead(request) else {
-      return host.handleLock(client, request.resolvedArguments, on: shard)
+      return hostCommands.handleLock(client, request.resolvedArguments, on: shard)
     }
     let parsed = RequestArguments.withView(of: split.read) {
       SessionOperation.parse($0, backlog.context, random: &context.host.random)
@@ -42,7 +41,7 @@ extension SessionRunner {
       context.reply(client) { answer.write(into: &$0, version) }
       return .done
     case .operation(let read):
-      let disposition = host.handleLock(client, split.lock, on: shard)
+      let disposition = hostCommands.handleLock(client, split.lock, on: shard)
       if case .doneBefore = disposition, split.mayOverlap {
         client.sessionRuns[client.order.issued &- 1]?.readAhead = start(read, of: client)
       }

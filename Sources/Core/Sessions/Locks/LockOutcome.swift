@@ -30,11 +30,3 @@ package struct LockOutcome: Sendable {
     return .fields(grant + [.init("session", value)])
   }
 }
-
-/// The end of a `SESSION.SET` with the option `UNLOCK`, for the lock table.
-package struct LockRelease: Sendable {
-  /// The equivalent `SESSION.UNLOCK`.
-  package let arguments: [[UInt8]]
-  /// Whether the write's script has released the lock in Redis.
-  package var isExecuted = true
-}

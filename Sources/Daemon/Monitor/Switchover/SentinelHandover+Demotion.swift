@@ -67,14 +67,16 @@ extension SentinelHandover {
     return identity
   }
 
+  /// Polls the leader until the sentinels report a new master. Meanwhile it keeps the old master
+  /// paused, moves the other replicas to the selected one, and aborts a failover that is stuck.
   private mutating func awaitPromotion(
     until deadline: ContinuousClock.Instant, _ others: inout Replicas
   ) async throws -> NodeAddress {
     // Renewals of the pause end here, so that a slow failover does not keep a healthy master
     // paused.
     let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
-    var stuckAt: ContinuousClock.Instant? = .now + Self.stuckTime
-    var (link, hasLeaderDied) = (leader, false)
+    let stuckAt = ContinuousClock.now + Self.stuckTime
+    var (link, hasLeaderDied, hasSentAbort) = (leader, false, false)
     repeat {
       if .now < renewalsEnd, let times = writePause, times.isRenewable,
         freeze == .renewed || times.isExpiring(at: now)
@@ -83,28 +85,24 @@ extension SentinelHandover {
       }
       let poll = try? await link.poll(
         site.masterName, timeoutMilliseconds: TopologyMonitor.askMilliseconds)
-      let isStuck = stuckAt.map { .now >= $0 } ?? false
+      let isStuck = !hasSentAbort && .now >= stuckAt
       if let poll, let named = poll.master, named == facts.leader.master {
         guard poll.record?.flags.contains(.failoverInProgress) == true else {
           throw FailoverRefusal("sentinel \(link.address) has aborted the failover")
         }
         if isStuck {
-          stuckAt = nil
+          hasSentAbort = true
           await FailoverAbort(masterName: site.masterName, links: site.sentinelLinks).send(to: poll)
-        } else if stuckAt == nil {
+        } else if hasSentAbort {
           await giveBack(&others)
         } else if let selected = poll.replicas?.first(where: { $0.flags.contains(.promoted) }) {
           await move(&others, to: selected.address)
-          // With a short timeout, the master would otherwise resume and get ahead of its successor.
-          if others.areRepointed, let times = writePause, !times.isRenewable,
-            times.isExpiring(at: now), await demote(inFavorOf: selected.address) != nil
-          {
-            writePause = nil
-          }
+          await demoteBeforePauseExpires(inFavorOf: selected.address, others)
         }
       } else if let promoted = await confirmedMaster(leaderNames: poll?.master) {
         return promoted
       } else if poll?.master == nil {
+        // The leader does not answer. A refused connection shows that its process has died.
         if isStuck || hasLeaderDied { await giveBack(&others) }
         try await Task.sleep(for: Self.pollInterval * 10)
         do throws(ConnectionError) {
@@ -117,6 +115,17 @@ extension SentinelHandover {
     } while .now < deadline
     throw FailoverRefusal(
       "sentinel \(link.address) has not promoted a replica in time", isFinal: true)
+  }
+
+  /// With a short `down-after-milliseconds`, the pause cannot be renewed. The old master would then
+  /// resume its writes, and get ahead of the promoted replica.
+  private mutating func demoteBeforePauseExpires(inFavorOf node: NodeAddress, _ others: Replicas)
+    async
+  {
+    guard others.areRepointed, let times = writePause, !times.isRenewable,
+      times.isExpiring(at: now)
+    else { return }
+    if await demote(inFavorOf: node) != nil { writePause = nil }
   }
 
   /// The new master, once the promotion can no longer die with its leader. The leader's report is

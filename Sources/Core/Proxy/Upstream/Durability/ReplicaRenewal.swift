@@ -44,7 +44,8 @@ struct ReplicaRenewal {
   private var pending: (any: Round?, all: Round?)
 
   /// The length of the probation. It ends before a held reply's `timeout`, so that no write fails
-  /// if a replica and the voters are lost together.
+  /// if a replica and the voters are lost together. ``probationAfterSilenceMin`` can extend it past
+  /// a short timeout.
   static func probation(within timeout: Milliseconds?) -> Milliseconds {
     timeout.map { min(probationMax, Milliseconds($0.count - probationMargin.count)) }
       ?? probationMax
