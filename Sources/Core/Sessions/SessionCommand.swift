@@ -187,8 +187,9 @@ public final class SessionCommand: Sendable {
       "Sets the TTL of a lock. Returns 1, or 0 if the token does not hold the lock."),
     SessionCommand(
       .unlock, "id token [NOWAIT]", 3...4, writes: true,
-      "Releases a lock. Returns 1, or 0 if the token does not hold the lock. NOWAIT replies "
-        + "before replicas have the release, which is repeated if a failover loses it."),
+      "Releases a lock. Returns 1, or 0 if the token does not hold the lock. A retry shortly "
+        + "after the release returns 1 too. NOWAIT replies before replicas have the release, "
+        + "which is repeated if a failover loses it."),
     SessionCommand(
       .help, "[command]", 1...2, writes: false,
       "Describes all session commands, or the given one."),

@@ -98,7 +98,8 @@ import Testing
   @Test func aReadIsValidatedBeforeTheLockAndSkippedWithWait() async throws {
     try await SteppedHost.with(.sentinel) { host in
       host.call("SESSION.CREATE a ID \(Self.id) BIND 10.0.0.1")
-      #expect(FakeClient.text(host.call("SESSION.LOCK \(Self.id) GET NO").reply).hasPrefix("-ERR"))
+      let error = FakeClient.text(host.call("SESSION.LOCK \(Self.id) GET TTL 5").reply)
+      #expect(error.hasPrefix("-ERR") && error.contains("GET and its options come last"))
       for options in ["WAIT 5 GET IP 10.0.0.1", "GET IP 10.0.0.2"] {
         let grant = try #require(host.call("SESSION.LOCK \(Self.id) \(options)").reply.elements)
         #expect(grant.count == 2)

@@ -36,7 +36,8 @@ extension SessionRunner {
       SessionOperation.parse($0, backlog.context, random: &context.host.random)
     }
     switch parsed {
-    case .refused(let answer):
+    case .refused(var answer):
+      if case .error(let text) = answer { answer = .error("\(text); \(LockWithRead.usageHint)") }
       let version = client.version
       context.reply(client) { answer.write(into: &$0, version) }
       return .done

@@ -3,6 +3,9 @@ import RESP
 
 /// A `SESSION.LOCK` with the option `GET`, as two commands.
 package struct LockWithRead {
+  /// Ends an error about the read's options, which are often the lock's options in the wrong place.
+  package static let usageHint = "in SESSION.LOCK, GET and its options come last"
+
   package let lock: [[UInt8]]
   package let read: [[UInt8]]
   /// Whether the read may run before the lock is granted. A wait for the lock would outdate the
