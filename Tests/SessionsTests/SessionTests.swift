@@ -2,6 +2,7 @@
 import Glibc
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 @testable import Sessions

@@ -2,6 +2,7 @@
 import ProxyTestKit
 import RESP
 import RedisLab
+import TestSupport
 import Testing
 
 /// Each way of saving a round trip would lose a write or revive a logout if it went further.
