@@ -39,20 +39,21 @@ class AsyncClient:
 
     async def run(self, operation: Operation[T]) -> T:
         """Runs an operation to its end and returns its result."""
-        command = None
+        failed = None
         try:
             command = next(operation)
             while True:
                 try:
                     reply = await self._execute(command)
                 except redis.RedisError as error:
+                    failed = command
                     command = operation.throw(error)
                 else:
                     command = operation.send(reply)
         except StopIteration as end:
             return cast(T, end.value)
         except redis.RedisError as error:
-            log_failure(self.address, command, error)
+            log_failure(self.address, failed, error)
             raise_as_own(error)
 
     def keep_alive(self, lock: SessionLock) -> Callable[[], object]:

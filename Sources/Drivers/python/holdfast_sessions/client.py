@@ -44,7 +44,7 @@ class Client:
 
     def run(self, operation: Operation[T], backend: Any = None) -> T:
         """Runs an operation to its end and returns its result."""
-        command = None
+        failed = None
         try:
             command = next(operation)
             while True:
@@ -54,13 +54,14 @@ class Client:
                 try:
                     reply = self._execute(command.arguments, target)
                 except redis.RedisError as error:
+                    failed = command
                     command = operation.throw(error)
                 else:
                     command = operation.send(reply)
         except StopIteration as end:
             return cast(T, end.value)
         except redis.RedisError as error:
-            log_failure(self.address, command, error)
+            log_failure(self.address, failed, error)
             raise_as_own(error)
 
     def keep_alive(self, lock: SessionLock) -> Callable[[], object]:
@@ -114,12 +115,12 @@ class Client:
 
 
 def log_failure(address: Address, command: Command | None, error: redis.RedisError) -> None:
-    """Logs the cause of a failed operation. The command's arguments are left out because they contain ids."""
+    """Logs the cause of a failed operation, with its last failed command. Arguments contain ids, and are left out."""
     advice = ""
     if is_password_error(error):
         advice = " (check the password setting)"
     elif isinstance(error, redis.ConnectionError):
         advice = " (check the address and that holdfastd is running)"
-    name = text(command.arguments[0]) if command and command.arguments else "a command"
+    name = text(command.arguments[0]) if command and command.arguments else "a session operation"
     logger.error("Holdfast at %s: %s failed with %s: %s%s",
                  address.description, name, type(error).__name__, error, advice)

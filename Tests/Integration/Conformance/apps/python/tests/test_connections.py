@@ -13,7 +13,7 @@ import unittest
 import redis
 import support
 
-from holdfast_sessions import ConfigurationError, is_outage
+from holdfast_sessions import ConfigurationError, SessionBusyError, is_outage
 from holdfast_sessions.address import Address
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
@@ -98,6 +98,18 @@ class ConnectionTests(unittest.TestCase):
                     run(Options(relay.path), "SESSION.GET", session_id)
                 self.assertNotIn(session_id, log.output[0] + "".join(traceback.format_exception(raised.exception)))
                 self.assertIn("connect to holdfastd", log.output[0])
+
+    def test_the_log_names_the_command_that_failed_and_not_a_later_one(self):
+        def refused_save():
+            yield from send("SESSION.SET", support.unique(), "a", ignore=("NOSESSION",))
+            yield from send("ECHO", "a")
+            raise SessionBusyError("LOCKBUSY")
+
+        options = Options(support.PASSWORD_URL)
+        for run in (Client(options).run, lambda operation: asyncio.run(AsyncClient(options).run(operation))):
+            with self.assertLogs("holdfast_sessions") as log, self.assertRaises(SessionBusyError):
+                run(refused_save())
+            self.assertIn("SESSION.SET failed", log.output[0])
 
     def test_tls_verifies_the_certificate_and_the_host_name(self):
         key, certificate = (os.path.join(support.FOLDER.name, name) for name in ("key.pem", "certificate.pem"))
