@@ -22,6 +22,7 @@ BACKUP = _blocks("backup.md", """
     log_out_everybody let_in""")
 CHANGES = _blocks("changes.md", "deploy resize replace rotate recover renew change_ca add_tls")
 COLD_START = _blocks("cold-start.md", "check show_reason override")
+EXISTING_SERVERS = _blocks("existing-servers.md", "install guard traffic")
 NODES = _blocks("nodes.md", """
     stop_new_host start_new_host reset_sentinel check_sentinel list_nodes forget_node add_node promote replace_seed
     check_health wait_redundant restart_node switch_master switch_shard restart_sentinel check_replica""")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows the README on Debian's Redis and Sentinel, which already run with their packages' settings."""
+"""Follows the README and guides/existing-servers.md on Debian's Redis and Sentinel, with their packages' settings."""
 import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 import topology
 from debian_host import PACKAGES
 from debian_lab import SENTINEL_PORT, SERVER_HOSTS, check
-from pages import GUARD, README
+from debian_session import locked_session
+from pages import EXISTING_SERVERS, GUARD, README
 from process_lab import poll
 
 MASTER = SERVER_HOSTS[0]
@@ -78,6 +79,10 @@ def kill_master(lab):
 
 
 def follow_readme(lab):
+    check("the page for existing servers has the same commands as the README and the guard's page",
+          vars(EXISTING_SERVERS) == {"install": README.install, "guard": GUARD.setup, "traffic": README.traffic},
+          EXISTING_SERVERS)
     start_servers(lab)
     install(lab)
-    kill_master(lab)
+    with locked_session(lab.app):
+        kill_master(lab)
