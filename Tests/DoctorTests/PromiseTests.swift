@@ -38,7 +38,7 @@ struct PromiseTests {
   }
 
   /// Every combination of the faults that prevent a failover and of harmless variations.
-  @Test func promiseEndsExactlyWithFindingThatPreventsFailover() {
+  @Test func predictsFailoverTimeOnlyIfNoFindingPreventsFailover() {
     let faults: [(code: String?, apply: (inout DeploymentFacts) -> Void)] = [
       ("failover-command-missing", { $0.nodes[1].absentCommands.append("CONFIG") }),
       ("command-missing", { $0.nodes[0].absentCommands.append("CLIENT KILL") }),
@@ -59,7 +59,7 @@ struct PromiseTests {
     }
   }
 
-  @Test func renamedCommandThatSentinelsKnowKeepsThePromise() {
+  @Test func predictsFailoverTimeIfSentinelsKnowTheRenamedCommands() {
     var facts = DeploymentFacts.healthy
     facts.nodes[1].absentCommands = ["SLAVEOF", "CONFIG"]
     facts.sentinelsKnowRenamedCommands = true

@@ -50,7 +50,7 @@ import Testing
   @Test(arguments: [
     NodeSpeeds(slow: [second]), NodeSpeeds(stalled: [second]), NodeSpeeds(suspected: [second]),
   ])
-  func aSlowReplicaMustHaveEveryWrite(speeds: NodeSpeeds) {
+  func fastFailoverRequiresASlowReplicaToHaveEveryWrite(speeds: NodeSpeeds) {
     let records = { (_: Int) in Self.records((1400, 900)) }
     #expect(Self.isFailoverRequested(offsets: (1500, 1200), records: records))
     #expect(!Self.isFailoverRequested(offsets: (1500, 1200), speeds: speeds, records: records))

@@ -138,7 +138,7 @@ import Testing
     #expect(!isExempt { $0.isLinkedToMaster = true })
   }
 
-  @Test func aChainedReplicaLeavesOnlyIfItCannotOvertakeAHolder() {
+  @Test func writesSkipAChainedReplicaOnlyIfItCannotBePromotedWithoutThem() {
     func isExempt(source: UInt64 = 10, _ change: (inout NodeIdentity, inout NodeIdentity) -> Void)
       -> Bool
     {

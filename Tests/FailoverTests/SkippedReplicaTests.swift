@@ -77,7 +77,7 @@ struct SkippedReplicaTests {
     if TestRun.seed == nil { #expect(skipCount > 0 && liftCount > 0) }
   }
 
-  @Test func aRenewedRestrictionCountsOnlyAfterALateLiftWouldHaveArrived() {
+  @Test func writesSkipAReplicaOnlyAfterARenewedQuorumRestrictionHasSettled() {
     var daemon = Daemon(driver: host(isRestricted: true, NodeSpeeds()))
     daemon.speeds.slow = [slow]
     passSecond(&daemon, .ending)

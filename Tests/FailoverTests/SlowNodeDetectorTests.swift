@@ -109,7 +109,7 @@ struct SlowNodeDetectorTests {
   private static let seeds = TestRun.seeds(Array(1...4), exploring: 200)
 
   @Test(arguments: [Fault.throttle, .stutter, .loss(5), .loss(30)], [0, 1])
-  func marksTheSickNodeUntilItHasRecovered(fault: Fault, node: Int) {
+  func marksAThrottledOrLossyNodeAsSlowUntilItRecovers(fault: Fault, node: Int) {
     for seed in Self.seeds {
       var shard = Shard(seed: seed)
       let sick: Set = [Shard.addresses[node]]
@@ -127,7 +127,7 @@ struct SlowNodeDetectorTests {
   }
 
   @Test(arguments: [Fault.throttle, .stutter, .loss(5), .loss(30)], [0, 1])
-  func heavyTrafficHidesNoSickNode(fault: Fault, node: Int) {
+  func detectsASlowNodeUnderHeavyTraffic(fault: Fault, node: Int) {
     for seed in Self.seeds {
       var shard = Shard(seed: seed)
       shard.isBusy = true
@@ -136,7 +136,8 @@ struct SlowNodeDetectorTests {
     }
   }
 
-  @Test(arguments: [false, true]) func aFullLinkCountsUnlessTheMasterFillsIt(isBusy: Bool) {
+  @Test(arguments: [false, true])
+  func saturatedLinkMarksTheMasterAsSlowUnlessItsOwnTrafficIsTheCause(isBusy: Bool) {
     for seed in Self.seeds {
       var shard = Shard(seed: seed)
       shard.isBusy = isBusy
@@ -149,7 +150,7 @@ struct SlowNodeDetectorTests {
     }
   }
 
-  @Test func aMastersTrafficExcusesTheOtherNodesOfItsHost() {
+  @Test func nodesAreNotMarkedSlowIfABusyMasterSaturatesTheirHostsLink() {
     let shards = (0..<2).map { port in (0..<2).map { NodeAddress(host: "h\($0)", port: port) } }
     var detector = SlowNodeDetector()
     detector.watch(shards.map { Set($0) }, at: 0)
@@ -171,7 +172,7 @@ struct SlowNodeDetectorTests {
     + [Fault.throttle, .stutter, .pathLoss(5), .pathLoss(30)].map { [0: $0, 1: $0, 2: $0] }
     + [[0: .slowCommands]]
 
-  @Test(arguments: falseAlarms) func marksNoOtherNode(faults: [Int: Fault]) {
+  @Test(arguments: falseAlarms) func falseAlarmsMarkNoNodeAsSlow(faults: [Int: Fault]) {
     for seed in Self.seeds {
       var shard = Shard(seed: seed)
       shard.run(faults, milliseconds: 60_000)

@@ -32,7 +32,7 @@ struct VoteOnlySentinelTests {
     }
   }
 
-  @Test func daemonsConverge() {
+  @Test func daemonsConvergeOnOneRestrictedSentinelAndLiftItAfterRecovery() {
     for seed in TestRun.seeds(1...40, exploring: 1000) {
       var (random, site) = (SeededGenerator(seed: seed), Site())
       let hosts: [Int?] = (0..<4).map { _ in random.pick([nil, 0, 1, 2]) }
@@ -48,7 +48,9 @@ struct VoteOnlySentinelTests {
     }
   }
 
-  @Test(arguments: [false, true]) func aSuspicionSufficesUnderPacketLoss(isLossy: Bool) {
+  @Test(arguments: [false, true]) func restrictsASuspectedHostsSentinelOnlyUnderPacketLoss(
+    isLossy: Bool
+  ) {
     var (site, speeds) = (Site(), NodeSpeeds(suspected: [NodeAddress(host: "h0", port: 1)]))
     speeds.lossy = isLossy ? speeds.suspected : []
     let sentinels = site.sentinels
@@ -57,7 +59,9 @@ struct VoteOnlySentinelTests {
       decision == (isLossy ? .change(sentinels[0].address, from: .lifted, to: .active) : .stay))
   }
 
-  @Test(arguments: [0, 1]) func ofTwoRestrictionsThatOfAStalledReplicaRemains(stalled: Int) {
+  @Test(arguments: [0, 1]) func ifTwoSentinelsAreRestrictedOnlyTheOneWithAStalledReplicaStaysSo(
+    stalled: Int
+  ) {
     var (sentinels, daemon) = (Site().sentinels, VoteOnlySentinel())
     (sentinels[0].restriction, sentinels[1].restriction) = (.active, .active)
     let speeds = NodeSpeeds(stalled: [NodeAddress(host: "h\(stalled)", port: 1)])

@@ -69,7 +69,8 @@ import Testing
   }
 
   /// The third sentinel may lead a failover that the others have not heard of.
-  @Test(arguments: [false, true]) func aMajorityThatReturnsWaitsForTheLeader(isThirdBack: Bool) {
+  @Test(arguments: [false, true])
+  func confirmationIsDelayedIfAMajorityReconnectsWithoutAPossibleLeader(isThirdBack: Bool) {
     var driver = TrackerDriver.withReplicas()
     driver.lose(2)
     driver.lose(3)

@@ -10,7 +10,7 @@ import Testing
     "durability.mode=replicated", "durability.replicas=in-sync", "sessions.idStorage=plain",
     "failover.waitMilliseconds=2000")
 
-  @Test func sentinel() async throws {
+  @Test func loginFailsIfReplicasAreStalledWithSentinel() async throws {
     try await withLab(.slowToFailOver(), setup: .builtInDefaults, arguments: Self.arguments) {
       lab, daemon in
       try await Self.check(
@@ -19,7 +19,7 @@ import Testing
     }
   }
 
-  @Test func cluster() async throws {
+  @Test func loginFailsIfReplicasAreStalledOnACluster() async throws {
     try await ClusterRig.with(.slowToFailOver, setup: .builtInDefaults, arguments: Self.arguments) {
       try await Self.check(
         $0.daemon, stalling: $0.shards[0].replicas,

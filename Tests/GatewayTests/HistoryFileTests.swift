@@ -10,7 +10,7 @@ import Testing
   private static let text =
     "holdfast-history 1\nmaster [::1]:6379 run history 70 5461 2\nstamp 0 key w w:1 9\nend\n"
 
-  @Test func onlyACleanStopClaimsToCoverAllWrites() async throws {
+  @Test func recordsTheUncoveredWriteCountOnlyOnACleanStop() async throws {
     let folder = try TestDirectory()
     _ = try folder.write("master-history", Self.text)
     let file = HistoryFile(try StateDirectory(folder.path))

@@ -27,7 +27,7 @@ import Testing
   }
 
   @Test(arguments: [[], [1]] as [[UInt8]])
-  func logoutsOfUsersWithoutSessionsDisplaceNoOther(formerEpoch: [UInt8]) throws {
+  func logoutsOfUsersWithoutSessionsDoNotEvictOtherLogouts(formerEpoch: [UInt8]) throws {
     let folder = try TestDirectory()
     let directory = try StateDirectory(folder.path)
     var real = logout(of: "ann")

@@ -247,7 +247,7 @@ import Testing
       try await RequestScope(sessions, id: id).value(Cart.self) == Cart(items: ["tea", "milk"]))
   }
 
-  @Test(.realTime) func locksExcludeAndEndWithTheirBody() async throws {
+  @Test(.realTime) func lockBodiesRunExclusivelyAndAreCanceledIfTheLockIsLost() async throws {
     let sessions = InMemorySessions()
     let id = try await sessions.create([0]).id
     try await withThrowingTaskGroup(of: Void.self) { group in

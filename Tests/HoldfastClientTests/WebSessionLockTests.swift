@@ -14,7 +14,7 @@ import Testing
   }
 
   @Test(arguments: Backend.allCases)
-  func aRouteCanLockInAnAppThatDoesNot(_ backend: Backend) async throws {
+  func aRouteCanEnableLockingWhenTheAppDisablesIt(_ backend: Backend) async throws {
     try await backend.with { store in
       let browser = try await visitor(store, locks: false)
       let (holder, other) = (browser.session(), browser.session())

@@ -9,7 +9,7 @@ import Testing
 
 @Suite struct WriteLeaseLapseTests {
   @Test(arguments: [(true, true), (true, false), (false, true)])
-  func namesTheRequestsThatWait(writes: Bool, sessions: Bool) throws {
+  func messageNamesWhetherWritesOrSessionsAreWaiting(writes: Bool, sessions: Bool) throws {
     var view = MasterView(
       generation: 1, address: NodeAddress(host: "10.0.0.1", port: 6379), runID: "a",
       state: .serving(isProvisional: false))

@@ -115,7 +115,8 @@ struct DirectoryUpdateTests {
     #expect(fixture.files == before)
   }
 
-  @Test(arguments: ["..", "app", "10.0.0.1", "missing"]) func refusesOtherDirectory(name: String)
+  @Test(arguments: ["..", "app", "10.0.0.1", "missing"])
+  func refusesADirectoryThatIsNotAGeneratedDeployment(name: String)
     throws
   {
     let path = try GeneratedFixture().path + "/" + name

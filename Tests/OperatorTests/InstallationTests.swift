@@ -8,7 +8,8 @@ import Testing
 /// The decisions of `holdfast install`. Tests/Integration/Systemd/walkthrough runs the command.
 struct InstallationTests {
   /// Three servers and two app hosts are installed in any order, between rotations and rebuilds.
-  @Test(arguments: TestRun.seeds(1...40)) func noOrderLocksAnyoneOut(seed: UInt64) {
+  @Test(arguments: TestRun.seeds(1...40))
+  func passwordsStayValidInAnyOrderOfInstallationAndRotation(seed: UInt64) {
     var random = SeededGenerator(seed: seed)
     var newest = 0
     var hosts = Array(repeating: (newest: 0, stage: PasswordStage(oldest: 0, used: 0)), count: 5)
@@ -110,7 +111,7 @@ struct InstallationTests {
     #expect(isWaiting())
   }
 
-  @Test func blankHostStartsNoUncheckedMaster() throws {
+  @Test func blankHostJoinsExistingMastersOrListsReplicasForItsGuard() throws {
     func files(isCluster: Bool, _ masters: [NodeAddress]?) throws -> HostBundle {
       let fixture = try GeneratedFixture(isCluster: isCluster)
       return HostBundle(

@@ -9,8 +9,9 @@ struct RecoveryTests {
   private static let names = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "app"]
 
   /// Operators copy, update and install at random. The model is the list of each copy's updates.
-  @Test(arguments: TestRun.seeds(1...10)) func hostAcceptsExactlyTheDescendants(seed: UInt64) throws
-  {
+  @Test(arguments: TestRun.seeds(1...10)) func hostAcceptsOnlyRevisionsDerivedFromTheInstalledOne(
+    seed: UInt64
+  ) throws {
     var random = SeededGenerator(seed: seed)
     var installed = (manifest: try GeneratedFixture().manifest(), updates: [Int]())
     var copies = [installed, installed, installed]
@@ -36,7 +37,9 @@ struct RecoveryTests {
     #expect(verdicts.count == 2)
   }
 
-  @Test(arguments: ["1.1.0", "1.2.0"]) func refusesSecondCopyOfEarlierRelease(release: String)
+  @Test(arguments: ["1.1.0", "1.2.0"]) func refusesDivergentCopiesOfADirectoryFromAnEarlierRelease(
+    release: String
+  )
     throws
   {
     let (first, second) = (
@@ -75,7 +78,7 @@ struct RecoveryTests {
   }
 
   @Test(arguments: [false, true], [nil, "1.2.0"])
-  func hostWithoutRecordRefusesSubstitute(isCluster: Bool, release: String?) throws {
+  func hostMissingFromRecoveryRefusesItsRegeneratedFiles(isCluster: Bool, release: String?) throws {
     let fixture = try GeneratedFixture(isCluster: isCluster, release: release)
     let missing = try ["10.0.0.3", "app"].map(fixture.manifest)
     for name in Self.names.prefix(2) { _ = try fixture.record(name) }
@@ -110,7 +113,7 @@ struct RecoveryTests {
     try fixture.update { $0.renewsCertificates = true }
   }
 
-  @Test func needsServerOfOneDeployment() throws {
+  @Test func recoveryFailsWithoutAServerRecordOrWithMixedDeployments() throws {
     let (fixture, other) = (try GeneratedFixture(), try GeneratedFixture())
     _ = try (fixture.record("app"), other.record("10.0.0.1"))
     #expect(throws: SetupError.self) { try fixture.recover() }

@@ -37,7 +37,7 @@ import Testing
     #expect(shard.replies(to: client) == [":1"])
   }
 
-  @Test func aClientDoesNotBecomeIdle() {
+  @Test func aDaemonStallDoesNotTriggerTheIdleClientTimeout() {
     let shard = StampedShard(isCluster: false) { $0.idleClientMilliseconds = 5000 }
     let client = shard.rig.connect()
     Self.stall(shard, for: 6000)

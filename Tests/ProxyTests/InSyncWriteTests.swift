@@ -54,7 +54,7 @@ import Testing
     #expect(shard.rig.worker.statistics.longestWaitMilliseconds >= 680)
   }
 
-  @Test func aWaitForReplicasContinuesTheWaitForTheMaster() {
+  @Test func longestWaitAddsUpTheWaitsForMasterAndReplicas() {
     let shard = InSyncShard(replicas: [1, 2])
     #expect(shard.send("SET a 1", for: 200) == ["+OK"])
     (shard.acknowledging, shard.redis.server.isHoldingReplies) = ([1], true)

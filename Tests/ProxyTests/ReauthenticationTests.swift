@@ -7,7 +7,8 @@ import Testing
 
 /// The rule: whatever the password file contains, each client gets the reply to its own command.
 struct ReauthenticationTests {
-  @Test(arguments: TestRun.seeds(1...24)) func rejectedPasswordShiftsNoReply(seed: UInt64) {
+  @Test(arguments: TestRun.seeds(1...24))
+  func repliesReachTheRightClientsAfterANewPasswordIsRejected(seed: UInt64) {
     var random = SeededGenerator(seed: seed)
     let shard = StampedShard(isCluster: seed & 1 == 0) { $0.isExactlyOnce = seed & 2 == 0 }
     let (rig, server) = (shard.rig, shard.master.server)

@@ -252,7 +252,8 @@ import Testing
     #expect(rig.failovers.all[0].figures.waited == 0)
   }
 
-  @Test(arguments: [false, true]) func aWriteThatItsStampResolvesCountsAsWaiting(isCluster: Bool) {
+  @Test(arguments: [false, true]) func longestWaitIncludesAWriteResolvedByItsStamp(isCluster: Bool)
+  {
     let shard = StampedShard(isCluster: isCluster)
     let client = shard.execute(["SET a 1"])
     shard.master.server.isHoldingReplies = true

@@ -22,7 +22,7 @@ import Testing
   }
 
   @Test(arguments: [2, 3], ["SUBSCRIBE x", "PSUBSCRIBE x*", "SSUBSCRIBE x"])
-  func aLostConnectionIsNeverSilent(version: Int, command: String) {
+  func subscribersAreClosedOrNotifiedAfterALostConnection(version: Int, command: String) {
     for isFailover in [false, true] {
       let master = FakeMaster()
       let rig = Rig.serving(master) { $0.closesSubscribers = true }
@@ -38,7 +38,7 @@ import Testing
     }
   }
 
-  @Test(arguments: [2, 3]) func theNextMessageClosesTheConnection(version: Int) {
+  @Test(arguments: [2, 3]) func afterAGapTheNextMessageClosesTheConnection(version: Int) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.closesSubscribers = true }
     let client = subscribed(rig, "SUBSCRIBE x", version: version)
@@ -61,7 +61,9 @@ import Testing
     #expect(rig.send(client, "GET a") == ["nil"])
   }
 
-  @Test(arguments: [2, 3], [1, 200]) func aNewPasswordCanBeAGap(version: Int, channelCount: Int) {
+  @Test(arguments: [2, 3], [1, 200]) func passwordChangeClosesOnlyRESP2SubscribersWithManyChannels(
+    version: Int, channelCount: Int
+  ) {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.closesSubscribers = true }
     let channels = (0..<channelCount).map { "channel\($0)" }.joined(separator: " ")
@@ -76,7 +78,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], [false, true])
-  func anotherShardsFailureIsAGap(closes: Bool, isPlanned: Bool) {
+  func anotherShardsFailureClosesOrNotifiesAffectedSubscribers(closes: Bool, isPlanned: Bool) {
     let cluster = FakeCluster { $0.closesSubscribers = closes }
     let rig = cluster.rig
     let plain = [subscribed(rig, "SUBSCRIBE x"), subscribed(rig, "PSUBSCRIBE x*")]
@@ -105,7 +107,7 @@ import Testing
     #expect(!worker.isClosed && other.isClosed)
   }
 
-  @Test func aMovedSlotIsAGap() {
+  @Test func slotMigrationClosesAShardChannelSubscriber() {
     let cluster = FakeCluster { $0.closesSubscribers = true }
     let client = subscribed(cluster.rig, "SSUBSCRIBE {a}")
     cluster.move(slotOf: "{a}", to: 0)
@@ -118,7 +120,9 @@ import Testing
     #expect(client.isClosed && client.replies() == [])
   }
 
-  @Test(arguments: [false, true]) func aLateKeyspaceListenerIsAGap(hasListener: Bool) {
+  @Test(arguments: [false, true]) func keyspaceSubscriberIsClosedIfAShardSubscribesLate(
+    hasListener: Bool
+  ) {
     let cluster = FakeCluster { $0.closesSubscribers = true }
     let client = subscribed(cluster.rig, hasListener ? "SUBSCRIBE __keyevent@0__:set" : "PING")
     cluster.rig.advance(Self.quiet)

@@ -112,7 +112,9 @@ import Testing
     #expect(shard.send(Self.sessionRead, for: 300) == served)
   }
 
-  @Test(arguments: [false, true]) func flowingSessionReadsNeverWait(hasReplicas: Bool) {
+  @Test(arguments: [false, true]) func continuousSessionReadsNeverWaitForLeaseRenewal(
+    hasReplicas: Bool
+  ) {
     // A read that falls back to its script would renew the write lease too.
     let shard = Shard { ($0.sessionLeaseMilliseconds, $0.hostLoss) = (2000, nil) }
     #expect(shard.send(Self.sessionRead, for: 50).count == 1)

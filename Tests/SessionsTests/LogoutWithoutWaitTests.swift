@@ -23,7 +23,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func aSessionOrAnAttachedKeyNeedsTheReplicas(isAttached: Bool) async throws {
+  func logoutWaitsForReplicasIfTheUserHasASessionOrAttachedKey(isAttached: Bool) async throws {
     try await withSessions { _, app in
       if isAttached {
         _ = try app.redis(bytes("SETEX"), bytes("app:1"), bytes(600), bytes("cart"))

@@ -15,7 +15,9 @@ import Testing
 
   /// Without the procedure, each case is a control in which the session comes back.
   @Test(arguments: Leftover.allCases, [true, false])
-  func noLogoutIsUndone(_ leftover: Leftover, followsProcedure: Bool) async throws {
+  func loggedOutSessionsStayRevokedOnlyIfTheRemovalProcedureIsFollowed(
+    _ leftover: Leftover, followsProcedure: Bool
+  ) async throws {
     try await withSessions { rig, unnamed in
       let (shop, id) = (try rig.connect(), "a-session-from-before-the-name")
       shop.unixSeconds = Int64(time(nil) + 3600)

@@ -10,7 +10,7 @@ import Testing
 /// The rule: `VERSION` is met only by the data that was read with it, even after a failover.
 @Suite(.needsRedis) struct ReusedVersionTests {
   @Test(arguments: TestRun.seeds(1...24))
-  func aDiscardedVersionOverwritesNothing(seed: UInt64) async throws {
+  func writeBasedOnAVersionLostInFailoverConflictsOrMerges(seed: UInt64) async throws {
     try await withSessions { rig, app in
       var random = SeededGenerator(seed: seed)
       let (other, reads) = (try rig.connect(), VersionReads())
@@ -52,7 +52,9 @@ import Testing
   }
 
   @Test(arguments: [[], ["VERSION", "2"], ["ID", "an-id-that-the-app-chose"]], [false, true])
-  func aRegenerationCommitsNoDiscardedCopy(options: [String], isLossless: Bool) async throws {
+  func regenerationDoesNotCommitDataLostInAFailover(options: [String], isLossless: Bool)
+    async throws
+  {
     try await withSessions { rig, app in
       let read = try UnreplicatedRead(rig, by: app)
       app.beforeCall = { call in
@@ -68,7 +70,9 @@ import Testing
   }
 
   @Test(arguments: [[], ["ID", "an-id-that-the-app-chose"]], [false, true])
-  func aRegenerationCommitsNoEarlierCopy(options: [String], isLossless: Bool) async throws {
+  func regenerationDoesNotCommitAStaleCopyRestoredByAFailover(options: [String], isLossless: Bool)
+    async throws
+  {
     try await withSessions { rig, app in
       let other = try rig.connect()
       let id = text(try other.create("first"))
@@ -99,7 +103,9 @@ import Testing
   enum Event: CaseIterable { case regeneration, readInGracePeriod, adoption, eviction }
 
   @Test(arguments: Event.allCases, ["SET", "REGENERATE"])
-  func theCheckSurvives(_ event: Event, command: String) async throws {
+  func detectsAReusedVersionAfterRegenerationAdoptionOrEviction(_ event: Event, command: String)
+    async throws
+  {
     for isLossless in [false, true] {
       try await withSessions { rig, app in
         let read = try UnreplicatedRead(rig, by: app, isRegenerated: event == .readInGracePeriod)

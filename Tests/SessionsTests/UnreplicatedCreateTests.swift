@@ -39,7 +39,7 @@ import Testing
     }
   }
 
-  @Test func aTakenIDKeepsItsSession() async throws {
+  @Test func failedCreateKeepsTheExistingSessionWithTheSameID() async throws {
     try await failEachCall("LIMIT 2 EVICT ID N") { runner, user, id throws in
       try runner.run("CREATE", "old", "USER", user, "ID", id)
     } verify: { runner, _, id throws in
@@ -49,7 +49,7 @@ import Testing
 
   /// An app may use its own id despite the error, and a browser has the id of an adopted session.
   @Test(arguments: ["ID N", "LIMIT 1 EVICT ID N IFNOTREVOKED"])
-  func otherSessionsAreKept(options: String) async throws {
+  func unreplicatedCreateKeepsASessionWithAnAppChosenOrAdoptedID(options: String) async throws {
     try await withSessions { _, runner in
       func create(_ id: String) throws -> SessionReply {
         let line = "CREATE new USER of-\(id) \(options)".split(separator: " ")

@@ -10,7 +10,7 @@ import Testing
 struct MasterCrashTests {
   private static let arguments = ["--set", "failover.waitMilliseconds=90000"]
 
-  @Test func sentinel() async throws {
+  @Test func stateSurvivesWithSentinel() async throws {
     try await Topology.with(.recommended()) { lab in
       await withTwoApps(start: { try await .start(for: lab, arguments: Self.arguments) }) {
         try await crash(lab.currentMaster(), storing: { _ in true }, holder: $0, rival: $1)
@@ -18,7 +18,7 @@ struct MasterCrashTests {
     }
   }
 
-  @Test func cluster() async throws {
+  @Test func stateSurvivesOnACluster() async throws {
     try await RedisCluster.with(.recommended()) { lab in
       await withTwoApps(start: { try await .start(for: lab, arguments: Self.arguments) }) {
         let shard = try #require(try await lab.shards().first)

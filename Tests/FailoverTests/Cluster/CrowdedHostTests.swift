@@ -13,7 +13,7 @@ struct CrowdedHostTests {
   private let sibling = 8
 
   @Test(arguments: Trouble.allCases, [false, true])
-  func waitsWhileTheHostCouldElectTheReplica(trouble: Trouble, isCrowded: Bool) throws {
+  func writesWaitForAReplicaThatItsOwnHostCouldElect(trouble: Trouble, isCrowded: Bool) throws {
     let hosts = [0, isCrowded ? 0 : 1, 2, 1, 2, 0, 2, isCrowded ? 1 : 0, 1]
     let cluster = SimulatedCluster(replicasEach: 2) {
       NodeAddress(host: "h\(hosts[$0])", port: 7000 + $0)

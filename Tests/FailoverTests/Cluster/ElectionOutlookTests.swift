@@ -21,7 +21,7 @@ struct ElectionOutlookTests {
   }
 
   @Test(arguments: TestRun.seeds(1...6))
-  func noReplicaIsSkippedWhileItsSiblingIsBarred(seed: UInt64) throws {
+  func writesWaitForASlowReplicaWhileItsSiblingCannotStartAnElection(seed: UInt64) throws {
     var random = SeededGenerator(seed: seed)
     let cluster = SimulatedCluster(replicasEach: 2, seed: seed)
     var hosts = [SimulatedHost(cluster)]
@@ -49,7 +49,7 @@ struct ElectionOutlookTests {
     for host in hosts { #expect(try skips(slow, host, cluster)) }
   }
 
-  @Test func aMastersFailureBarsReplicasWithoutAnElection() throws {
+  @Test func writesWaitForASlowReplicaShortlyAfterAnotherMasterFails() throws {
     let cluster = SimulatedCluster(replicasEach: 2)
     let host = SimulatedHost(cluster)
     cluster.run(for: 2000)

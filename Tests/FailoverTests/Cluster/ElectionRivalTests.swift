@@ -36,7 +36,7 @@ struct ElectionRivalTests {
     #expect(!isForced(siblingAt: 50, history: "former", link))
   }
 
-  @Test func aSlowSiblingMustHaveEveryWrite() {
+  @Test func forcesFailoverOnlyIfASlowSiblingHasEveryWrite() {
     #expect(isForced(siblingAt: 110, history: "current", .replicating, isSlow: true))
     #expect(!isForced(siblingAt: 109, history: "current", .replicating, isSlow: true))
   }

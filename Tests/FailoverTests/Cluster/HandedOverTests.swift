@@ -8,7 +8,9 @@ import Testing
 struct HandedOverTests {
   enum Cause: CaseIterable { case switchover, stall, markedAsFailed }
 
-  @Test(arguments: Cause.allCases) func onlyAHealthyMasterIsHandedOver(cause: Cause) throws {
+  @Test(arguments: Cause.allCases) func promotionCountsAsHandoverOnlyIfTheOldMasterWasHealthy(
+    cause: Cause
+  ) throws {
     let cluster = SimulatedCluster(replicasEach: 2)
     let host = SimulatedHost(cluster)
     cluster.run(for: 2000)

@@ -21,7 +21,7 @@ import Testing
     #expect(driver.timelines.isEmpty)
   }
 
-  @Test func theFailoverTakesOverWithoutAGap() {
+  @Test func writesStayFencedWhenTheFailoverFollowsTheNotice() {
     var driver = TrackerDriver.withReplicas()
     driver.announce(1, "+set", Self.payload())
     driver.announce(1, "+try-failover", FenceTests.aboutA)
@@ -33,7 +33,7 @@ import Testing
     #expect(driver.fenceNotes == ["raised 1", "raised 2", "lifted 2"])
   }
 
-  @Test func endsWithItsMaster() {
+  @Test func fenceIsLiftedWhenTheMasterChanges() {
     var driver = TrackerDriver.withReplicas()
     driver.announce(1, "+set", Self.payload())
     driver.nodes[TrackerDriver.b] = .promoted()

@@ -87,7 +87,7 @@ private struct PlacementSite {
 
 @Suite struct MasterPlacementTests {
   @Test(arguments: TestRun.seeds(1...4, exploring: 200))
-  func eachRebootCausesOneMoveAndOnlyWhenTheHostIsFit(seed: UInt64) {
+  func movesOneMasterBackOnceARebootedHostIsHealthy(seed: UInt64) {
     var random = SeededGenerator(seed: seed)
     var site = PlacementSite(seed: seed)
     for round in 0..<4 {
@@ -111,7 +111,7 @@ private struct PlacementSite {
     }
   }
 
-  @Test func anOperatorsSwitchoverStandsForTenMinutesEvenForANewDaemon() {
+  @Test func rebalancingWaitsTenMinutesAfterAManualSwitchoverEvenOnANewDaemon() {
     var site = PlacementSite()
     site.vacate("0")
     site.run(seconds: 10)
@@ -174,7 +174,7 @@ private struct PlacementSite {
   }
 
   @Test(arguments: [false, true], 0..<6)
-  func aSlowMasterStaysUnlessEveryConditionHolds(isCluster: Bool, condition: Int) {
+  func keepsASlowMasterWithoutAHealthyReplicaOrPermissionToMove(isCluster: Bool, condition: Int) {
     var site = PlacementSite(isCluster: isCluster)
     let replica = site.facts.shards[0].replicas[0].address
     site.facts.speeds.slow = [site.facts.shards[0].master.address]
@@ -190,7 +190,9 @@ private struct PlacementSite {
     #expect(site.attempts.isEmpty)
   }
 
-  @Test(arguments: [false, true]) func aFutileMoveIsRepeatedOnlyAfterALongCalm(isCluster: Bool) {
+  @Test(arguments: [false, true]) func ineffectiveSwitchoverIsRepeatedOnlyAfterTenHealthyMinutes(
+    isCluster: Bool
+  ) {
     var site = PlacementSite(isCluster: isCluster)
     site.daemons = [MasterPlacement(avoidsSlowMasters: true, spreadsMasters: false)]
     site.run(seconds: 1)

@@ -44,7 +44,7 @@ import Testing
     #expect(verdicts.joined(separator: " ") == expected, sourceLocation: location)
   }
 
-  @Test func everyCandidateNeedsTheMastersOffset() {
+  @Test func switchoverRequiresEveryPromotableReplicaToCatchUp() {
     row("held held held held") { _ in }
     row("lag lag lag lag") { $0.replicas[replica]?.identity.offset = 99 }
     row("lag lag lag lag") { $0.replicas[sibling]?.identity.replicationID = "other" }
@@ -72,7 +72,7 @@ import Testing
     }
   }
 
-  @Test func theRolesMustBeSettled() {
+  @Test func refusesSwitchoverIfRolesAreInconsistentOrChanging() {
     row("no no no no") { $0.master.identity.role = "slave" }
     row("no no no no") { $0.leader.master = replica }
     row("no no no no") { $0.leader.replicas = [] }
@@ -84,7 +84,7 @@ import Testing
     }
   }
 
-  @Test func thePurposesDifferInWhatTheyTolerate() {
+  @Test func purposeDecidesWhetherClockSkewOrMissingPermissionsPreventSwitchover() {
     row("no no held no") {
       $0.replicas[replica]?.clock = ClockOffset(server: 9000, asked: 0, answered: 0)
     }
@@ -96,7 +96,7 @@ import Testing
     row("no unavailable no no") { ($0.exemptNodes, $0.mayPause) = ([replica], false) }
   }
 
-  @Test func aGuardAssumesThatAnyReplicaMayBeAvoided() {
+  @Test func nodeStopRequiresAWritePauseIfWritesMaySkipAReplica() {
     row("unavailable unavailable no no") { ($0.avoidsSlowNodes, $0.mayPause) = (true, false) }
     row("unavailable unavailable unavailable no") {
       ($0.avoidsSlowNodes, $0.areWritesReplicated, $0.mayPause) = (true, false, false)
@@ -129,7 +129,7 @@ import Testing
       purposes { ($0.avoidsSlowNodes, $0.areWritesReplicated) = (true, false) } == [.automatic])
   }
 
-  @Test func onAClusterThePurposesDifferInWhatTheyTolerate() {
+  @Test func clusterSwitchoverToleratesLagIfForcedAndSkewOrOpenSlotsOnNodeStop() {
     func purposes(_ isAllowed: (ShardSwitchover.Tolerance) -> Bool) -> [SwitchoverPurpose] {
       SwitchoverPurpose.allCases.filter { isAllowed(ShardSwitchover.Tolerance($0)) }
     }
@@ -150,7 +150,7 @@ import Testing
     #expect(!pause.isRenewable)
   }
 
-  @Test func theLeaderIsTheLowestAbleSentinelOnAnotherHost() {
+  @Test func prefersTheEligibleSentinelWithLowestIDOnAnotherHostAsLeader() {
     var polls = ["a", "b", "c", "d", "e", "f"].map { poll($0, id: $0) }
     polls[1].isTilted = true
     polls[2].record?.configEpoch = 2

@@ -23,13 +23,13 @@ struct ConcurrentDifferentialTests {
     "EVAL \(limiter) 1 %times", "INCRBY %total 0",
   ]
 
-  @Test func withSentinel() async throws {
+  @Test func repliesMatchRedisWithSentinel() async throws {
     try await withLab(.slowToFailOver()) { lab, daemon in
       try await Self.compare(lab.masterAgreed(with: daemon), daemon)
     }
   }
 
-  @Test func onACluster() async throws {
+  @Test func repliesMatchRedisOnACluster() async throws {
     try await ClusterRig.with { rig in
       let shard = try #require(rig.shards.first { $0.owns(HashSlot(key: "t".utf8)) })
       try await Self.compare(shard.master, rig.daemon)

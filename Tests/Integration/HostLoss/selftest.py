@@ -78,7 +78,7 @@ class OracleTests(unittest.TestCase):
         self.expect(client, subscribers_with(1, 2, 2, 3), oracle.DUPLICATED)
         self.expect(client, subscribers_with(1, 3, 4), oracle.DUPLICATED)
 
-    def test_only_a_gap_around_a_missed_message_excuses_it(self) -> None:
+    def test_a_missed_message_is_allowed_only_during_a_reported_gap(self) -> None:
         client = client_with("publish", *(("publish", number, 1) for number in (1, 2, 3)))
         for gap in Gap(2.5, 2.5), Gap(0.5, 1.5), Gap(5, 5):
             self.expect(client, subscribers_with(1, 3, gap=gap))
@@ -90,7 +90,7 @@ class OracleTests(unittest.TestCase):
             found = oracle.anomalies(client, subscribers_with(1, 3, wants_notices=wants_notices), restoring)
             self.assertEqual(bool(found), wants_notices)
 
-    def test_a_handover_excuses_no_uncertain_publish(self) -> None:
+    def test_an_uncertain_publish_is_reported_after_a_handover_but_not_after_a_crash(self) -> None:
         client = client_with("publish", ("publish", 1, "UNCERTAIN"))
         found = oracle.anomalies(client, subscribers_with(), STAMPED)
         self.assertEqual(list(oracle.symptoms(found, [client], crashes=1)), [])
@@ -115,7 +115,7 @@ class OracleTests(unittest.TestCase):
                 found = oracle.anomalies(client, stored, guarantees)
                 self.assertEqual(list(oracle.symptoms(found, [client], crashes=1)), expected)
 
-    def test_only_a_script_is_excused_by_a_hang(self) -> None:
+    def test_only_a_script_may_go_without_a_retry_after_a_hang(self) -> None:
         self.assertFalse(STAMPED.must_resend("script", 3))
         self.assertTrue(STAMPED.must_resend("increment", 3))
         self.assertTrue(replace(STAMPED, retries_slow_scripts=True).must_resend("script", 3))

@@ -10,7 +10,7 @@ import Testing
 
 @Suite(.realTime) struct BeaconServerTests {
   /// Otherwise a guard whose disk hangs would keep the intact nodes waiting forever.
-  @Test func anExpiredBeaconLeavesItsNodeSilent() async throws {
+  @Test func aNodeCountsAsMissingOnceItsBeaconExpires() async throws {
     let (directory, address) = (try TestDirectory(), NodeAddress(host: "127.0.0.1", port: 16_391))
     let node = try NodeFile(path: directory.write("conf", "bind 127.0.0.1\nport 16391"))
     let redis = Settings().redis

@@ -43,12 +43,12 @@ import Testing
     return Array(parts.joined())
   }
 
-  @Test func ignoresAnAppsValuesAndAnIncompleteTransaction() {
+  @Test func historyIgnoresApplicationValuesAndIncompleteTransactions() {
     #expect(
       history(in: log) == WriteHistory(marks: [1, 2, 3], lastRegistration: 2, laterWriteCount: 1))
   }
 
-  @Test func damagedFilesYieldNoLaterMark() {
+  @Test func damagedFilesNeverYieldATimeMarkNewerThanTheirData() {
     var random = SeededGenerator(seed: 1)
     let (log, snapshot) = (log, snapshot(time: 100, mark: 5))
     for count in 1..<log.count {
@@ -154,13 +154,13 @@ import Testing
   }
 
   @Test(arguments: [Beacon.Stage.reading, .yielding])
-  func version1_2FindsNoDataInAnotherStagesBeacon(stage: Beacon.Stage) {
+  func beaconOmitsContentWhileReadingOrYieldingSoVersion1_2IgnoresIt(stage: Beacon.Stage) {
     let disk = DiskState(content: .log, defect: .cannotRead)
     let beacon = Beacon(disk: disk, stage: stage, listings: ["a"])
     #expect(Beacon(reply: beacon.reply) == beacon && beacon.reply.dictionary?["content"] == nil)
   }
 
-  @Test func keepsOneGeneration() throws {
+  @Test func keptFilesReplaceThePreviouslyKeptCopy() throws {
     let directory = try TestDirectory()
     let files = DataFiles(of: try NodeFile(path: directory.write("conf", "dir \(directory.path)")))
     for text in ["first", "second"] {

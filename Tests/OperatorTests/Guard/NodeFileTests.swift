@@ -61,7 +61,7 @@ import Testing
     #expect(try NodeFile.lines(of: path).count == 2)
   }
 
-  @Test func theSuccessorsMarkLastsForOneStart() throws {
+  @Test func successorMarkIsRemovedAtTheNextStart() throws {
     try file("proc-title-template x").mark(at: 7)
     try NodeFile(path: path).mark(at: 8, isSuccessor: true)
     #expect(

@@ -113,7 +113,7 @@ import Testing
     #expect(verdict(.masterless(shard), log) == .startAsMaster(despite: [nodes[1]]))
   }
 
-  @Test func aMasterThatOutlivedTheLinkStartsWithoutTimeMarks() {
+  @Test func withoutTimeMarksAMasterStartsOnlyIfItStoppedAfterTheReplicaLostItsLink() {
     let replica = running("slave") { ($0.hasBeenLinked, $0.timeSinceContact) = (true, .seconds(9)) }
     var shard = shard(own: 0, [1: replica])
     shard.masterSilence = .seconds(8)
@@ -161,7 +161,7 @@ import Testing
     #expect(!isWait(verdict(.masterless(shard(own: 0, [1: behind, 2: .silent("")])), disk)))
   }
 
-  @Test func anotherGroupsGuardIsSilent() {
+  @Test func ignoresTheBeaconOfAnotherGroupsGuard() {
     func survey(_ ids: String...) -> SentinelSurvey {
       var answers = Answers<SentinelPoll>()
       for (address, id) in zip(nodes, ids) {
@@ -182,7 +182,7 @@ import Testing
     #expect(!isPeer([], clusterNodes: "a line"))
   }
 
-  @Test func aGuardWithoutTheNodesIDIsSilentOnACluster() throws {
+  @Test func ignoresABeaconWithoutTheNodesIDOnACluster() throws {
     let later = DiskState(content: .log, history: WriteHistory(marks: [2], lastRegistration: 2))
     let own = DiskState(content: .log, history: WriteHistory(marks: [1], lastRegistration: 1))
     let tables = [3: table(of: 3), 4: table(of: 4)]
@@ -249,7 +249,9 @@ import Testing
   }
 
   @Test(arguments: Replica.allCases, Replica.allCases)
-  func withSentinel(first: Replica, second: Replica) {
+  func withSentinelAMasterRestartsAsMasterOnlyIfNoReplicaShouldReplaceIt(
+    first: Replica, second: Replica
+  ) {
     let (peers, states) = (peers(first, second), Set([first, second]))
     for follows in [nil, 1] {
       let situation = sentinel(own: 0, follows: follows, peers)
@@ -265,7 +267,9 @@ import Testing
   }
 
   @Test(arguments: Replica.allCases, Replica.allCases)
-  func onACluster(first: Replica, second: Replica) throws {
+  func onAClusterAMasterRestartsAsMasterOnlyIfNoReplicaShouldReplaceIt(
+    first: Replica, second: Replica
+  ) throws {
     let (peers, states) = (peers(first, second), Set([first, second]))
     let answers = [nodes[1]: peers[1] ?? .silent(""), nodes[2]: peers[2] ?? .silent("")]
     for masters in [[3], [3, 4]] {
@@ -302,14 +306,14 @@ import Testing
     #expect(try cluster(own: 0, tables, peers, log) == .follow(nodes[1]))
   }
 
-  @Test func aMigratedSlotReplacesNoMaster() {
+  @Test func slotMigrationIsNotMistakenForAFailover() {
     var later = table(of: 3)
     later.nodes[0].slots = SlotSet(0..<1)
     later.nodes[3].slots.insert(contentsOf: 1..<2)
     #expect(ClusterStart(saved: table(of: 1), running: [nodes[3]: later])?.master.id == "0")
   }
 
-  @Test func withoutTimeMarksOnlySentinelsReplicasChooseByFileTime() throws {
+  @Test func withoutTimeMarksReplicasCompareFileTimesWithSentinelButWaitOnACluster() throws {
     let (peers, later) = (
       [2: Peer.waiting(Beacon(disk: log))], DiskState(content: .log, modified: 1)
     )

@@ -51,7 +51,9 @@ import Testing
 
   /// The first host is silent. It can elect only with two masters, and the third one's replica.
   @Test(arguments: placements, [false, true])
-  func waitsOnlyForAHostThatCanElect(masters: [Int], isColdStart: Bool) throws {
+  func takeoverWaitsOnlyIfTheUnreachableHostCouldWinAnElection(masters: [Int], isColdStart: Bool)
+    throws
+  {
     let site = Site(masters: masters)
     let running =
       isColdStart ? [site.table(2, 0)] : (4..<9).map { site.table($0 / 3, $0 % 3) }

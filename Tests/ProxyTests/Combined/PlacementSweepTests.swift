@@ -19,7 +19,7 @@ import Testing
   }
 
   @Test(arguments: [(Scenario.Mode.sentinel, false), (.cluster, false), (.cluster, true)])
-  func outageLosesNothing(mode: Scenario.Mode, revealsHosts: Bool) async {
+  func hostOutageLosesNoWritesInAnyPlacement(mode: Scenario.Mode, revealsHosts: Bool) async {
     for hosts in Self.placements(mode) {
       for outage in Self.outageMilliseconds.prefix(TestRun.isLong ? .max : 1) {
         await Task.yield()

@@ -52,7 +52,7 @@ import Testing
   }
 
   @Test(arguments: ["another history", "no permission", "moved key", "no answer", "rollback"])
-  func inDoubtTheJobIsDelivered(doubt: String) {
+  func deliversTheJobIfItIsUnknownWhetherThePopSurvived(doubt: String) {
     let shard = StampedShard(isCluster: doubt == "moved key")
     let worker = Self.popAndFailOver(
       shard, received: 1000, history: doubt == "another history" ? "other" : "old",

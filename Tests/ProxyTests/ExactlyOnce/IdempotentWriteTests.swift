@@ -50,7 +50,9 @@ import Testing
     #expect(shard[JournaledMaster.registerLog]?.utf8.count == value.utf8.count)
   }
 
-  @Test(arguments: [false, true]) func aLaterStampDoesNotVouchForARejectedWrite(isCluster: Bool) {
+  @Test(arguments: [false, true]) func aRejectedWriteIsRetriedEvenIfALaterWritesStampSurvived(
+    isCluster: Bool
+  ) {
     let shard = StampedShard(isCluster: isCluster)
     shard.master.keyErrors["k"] = "NOREPLICAS Not enough good replicas to write."
     let client = shard.execute(["SET k mine", "RPUSH jobs job"])

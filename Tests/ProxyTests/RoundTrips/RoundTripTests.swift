@@ -39,7 +39,9 @@ import Testing
     ("LOGOUTALL U", 6, 7),
   ]
 
-  @Test(arguments: SteppedHost.Mode.allCases) func aVisit(mode: SteppedHost.Mode) async throws {
+  @Test(arguments: SteppedHost.Mode.allCases) func sessionCommandsTakeTheExpectedNumberOfRoundTrips(
+    mode: SteppedHost.Mode
+  ) async throws {
     try await SteppedHost.with(mode) { host in
       // The first visit loads the scripts.
       _ = try Self.run(on: host, name: "first")

@@ -9,7 +9,7 @@ import Testing
 /// Replicas that take longer to acknowledge than one round of the barrier lasts.
 @Suite struct DistantReplicaTests {
   @Test(arguments: [false, true], ["WAIT", "2", "ALL", "IN-SYNC"])
-  func aReplicaCountsOnceItHasTheWrite(isCluster: Bool, mode: String) {
+  func waitForReplicasEndsOnceALaggingReplicaHasTheWrite(isCluster: Bool, mode: String) {
     for seed in TestRun.seeds(1...4, exploring: 200) {
       var random = SimulationRandom(state: seed)
       let (shard, lag) = (LaggingShard(isCluster: isCluster), Int64(random.number(7...24) * 10))

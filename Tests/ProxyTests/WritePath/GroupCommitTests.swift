@@ -67,7 +67,7 @@ private final class DistantWriters {
 }
 
 @Suite struct GroupCommitTests {
-  @Test(arguments: [false, true]) func clientsThatWriteInALoopShareEachRound(isCluster: Bool) {
+  @Test(arguments: [false, true]) func clientsThatWriteInALoopShareOneGroupCommit(isCluster: Bool) {
     let writers = DistantWriters(isCluster: isCluster)
     writers.run(for: 100)
     #expect(writers.latencies.max() == 8, "two groups take turns until the loop is recognized")

@@ -28,7 +28,7 @@ import Testing
     #expect(shard.rig.worker.miscounts == [])
   }
 
-  @Test func theGeneralPathClassifiesPlainWritesAlike() {
+  @Test func generalPathClassifiesPlainWritesLikeTheFastPath() {
     let reader = CommandReader()
     for spec in reader.table.tops {
       for rest in ["a", "a 1", "a 1 NX", "a 1 GET"] {

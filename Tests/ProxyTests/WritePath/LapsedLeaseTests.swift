@@ -16,7 +16,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], commands)
-  func aPromotionWhileIdleIsNotOverlooked(isCluster: Bool, command: String) {
+  func afterIdlingWithOneReplicaRepliesWaitForAMajorityOfVoters(isCluster: Bool, command: String) {
     let shard = shard(isCluster: isCluster)
     shard.lags = [1: 0]
     _ = shard.run(for: 1500)
@@ -38,7 +38,9 @@ import Testing
   }
 
   @Test(arguments: [0, 1000, 3000] as [Int64], [false, true])
-  func thatPauseFailsNoWriteWithAShortTimeout(wait: Int64, isReplicated: Bool) {
+  func pauseAfterLosingAReplicaAndTheVotersFailsNoWriteWithAShortTimeout(
+    wait: Int64, isReplicated: Bool
+  ) {
     let shard = LaggingShard(isCluster: false) {
       ($0.hostLoss, $0.waitMilliseconds) = (HostLossTiming(limitMilliseconds: 600), wait)
       if isReplicated { $0.durability = .replicated(.count(1), timeoutMilliseconds: 1000) }
@@ -50,7 +52,9 @@ import Testing
   }
 
   @Test(arguments: [0, 1200] as [Int64], [false, true])
-  func aShortTimeoutKeepsThePauseAfterAPartition(sessionLease: Int64, isCluster: Bool) {
+  func writesStayUnacknowledgedDuringThePauseAfterAPartitionDespiteAShortTimeout(
+    sessionLease: Int64, isCluster: Bool
+  ) {
     let shard = LaggingShard(isCluster: isCluster) {
       ($0.hostLoss, $0.waitMilliseconds) = (HostLossTiming(limitMilliseconds: 600), 1000)
       $0.sessionLeaseMilliseconds = sessionLease
@@ -77,7 +81,9 @@ import Testing
     #expect(shard.send("SET a 1", for: 1500) == [])
   }
 
-  @Test(arguments: [false, true]) func aDistantReplicaNeedsNoVoters(isCluster: Bool) {
+  @Test(arguments: [false, true]) func aDistantReplicasAcknowledgmentRenewsTheLeaseWithoutVoters(
+    isCluster: Bool
+  ) {
     let shard = shard(isCluster: isCluster)
     shard.lags[2] = 120
     _ = shard.run(for: 500)

@@ -48,7 +48,7 @@ import Testing
     }
   }
 
-  @Test func aHandoversNoticeStopsWritesButChangesNoRelease() {
+  @Test func handoverNoticeStopsNewWritesButDoesNotHoldReplies() {
     let reply = ReplyFacts(generation: 0, arrived: Instant(0), timeout: 100, needsWriteLease: true)
     for conditions in Self.all where !conditions.isFenced {
       var draining = conditions
@@ -62,7 +62,9 @@ import Testing
 
   /// The replicas may only be slow, and an error would then lose a renamed or imported session.
   @Test(arguments: [SessionCommand.Kind.create, .regenerate, .import], [-1, 0])
-  func onlyANewSessionFailsForSilentReplicas(_ kind: SessionCommand.Kind, reachedCount: Int) {
+  func onlySessionCreationFailsIfReplicasDoNotRespond(
+    _ kind: SessionCommand.Kind, reachedCount: Int
+  ) {
     var conditions = WriteConditions()
     conditions.follow(InSyncShard(replicas: [1]).rig.worker.view)
     let reply = ReplyFacts(

@@ -27,7 +27,7 @@ import Testing
     hosts.flatMap { [.boot($0), .pass(seconds: gap)] }
   }
 
-  @Test func aLateBootLosesWritesOnlyWithTheReleasedGuard() {
+  @Test func aLateBootLosesWritesOnlyWithTheVersion1_1Guard() {
     let events: [Event] = [
       .shutDown(1), .pass(seconds: 9), .powerCut([0: 0, 2: 0]), .boot(0), .boot(1),
       .pass(seconds: 21), .boot(2), .pass(seconds: 60),
@@ -36,7 +36,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], [false, true])
-  func aBrokenLinkLosesWritesOnlyWithTheReleasedGuard(isCluster: Bool, isCrash: Bool) {
+  func aBrokenLinkLosesWritesOnlyWithTheVersion1_1Guard(isCluster: Bool, isCrash: Bool) {
     let events: [Event] = [
       .breakLink(1), .pass(seconds: isCluster ? 72 : 30), isCrash ? .crash(0) : .restart(0),
       .pass(seconds: 60),
@@ -86,7 +86,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], orders)
-  func theLongestTailSurvivesAPowerCut(isCluster: Bool, tails: [Int]) {
+  func noWriteIsLostWhenAPowerCutTruncatesTheLogsUnevenly(isCluster: Bool, tails: [Int]) {
     let cut = Event.powerCut([0: tails[0], 1: tails[1], 2: tails[2]])
     let events = [cut] + boots(0..<3, gap: 9) + [.pass(seconds: 21)]
     let end = run(events, on: Site(isCluster: isCluster, replicaCount: 2))
@@ -94,7 +94,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], orders)
-  func aReplacedMastersLongerHistoryLoses(isCluster: Bool, order: [Int]) {
+  func noWriteIsLostWhenAReplacedMasterRestartsWithALongerHistory(isCluster: Bool, order: [Int]) {
     let outage: [Event] = [.isolate(0), .pass(seconds: 21), .powerCut([0: 0, 1: 0, 2: 0]), .heal]
     let events = outage + boots(order.prefix(2), gap: 0) + [.pass(seconds: 60)]
     let end = run(events, on: Site(isCluster: isCluster, replicaCount: 2))
@@ -126,7 +126,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], [SimulatedSite.LoadFault.damagedTail, .invisible])
-  func aMasterThatCannotLoadBlocksOnlyTrustingGuards(
+  func aMasterThatCannotLoadBlocksStartupOnlyIfAllGuardsAreVersion1_2(
     isCluster: Bool, fault: SimulatedSite.LoadFault
   ) {
     var site = siteAfterPowerCut(isCluster: isCluster, newest: 0)
@@ -139,7 +139,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], 0..<3)
-  func aSlowNodeIsAwaited(isCluster: Bool, slow: Int) {
+  func noWriteIsLostIfTheNewestNodeReadsOrLoadsSlowly(isCluster: Bool, slow: Int) {
     for readsSlowly in [false, true] {
       var site = siteAfterPowerCut(isCluster: isCluster, newest: slow)
       (site.nodes[slow].readSeconds, site.nodes[slow].loadSeconds) = readsSlowly ? (90, 0) : (0, 90)
@@ -152,7 +152,9 @@ import Testing
 
   /// The only intact node has missed writes. The other replica, if there is one, stays off.
   @Test(arguments: [false, true], SimulatedSite.LoadFault.allCases)
-  func oneOutdatedCopyWaitsForARepair(isCluster: Bool, fault: SimulatedSite.LoadFault) {
+  func anOutdatedReplicaWaitsUntilTheMastersFilesAreRepaired(
+    isCluster: Bool, fault: SimulatedSite.LoadFault
+  ) {
     for replicaCount in 1...2 {
       let outage: [Event] = [.shutDown(1), .pass(seconds: 9), .powerCut([0: 0, 2: 0])]
       var site = run(outage, on: Site(isCluster: isCluster, replicaCount: replicaCount))
@@ -177,7 +179,7 @@ import Testing
   }
 
   @Test(arguments: [false, true])
-  func randomSchedulesWithANodeThatFailsOrIsSlow(isCluster: Bool) {
+  func randomOutagesWithAFailingOrSlowNodeLoseNoReplicatedWrite(isCluster: Bool) {
     for seed in TestRun.seeds(1...(TestRun.isFull ? 200 : 40), regressions: [], exploring: 5000) {
       var random = SeededGenerator(seed: seed)
       var site = Site(isCluster: isCluster, replicaCount: 2)
@@ -200,7 +202,7 @@ import Testing
   }
 
   @Test(arguments: [false, true], [1, 2])
-  func randomSchedules(isCluster: Bool, replicaCount: Int) {
+  func serviceResumesAfterRandomOutagesWithoutDestroyingWrites(isCluster: Bool, replicaCount: Int) {
     var coverage = Coverage()
     for seed in TestRun.seeds(
       1...(TestRun.isFull ? 300 : 50), regressions: [450, 54_904_171_346_010], exploring: 5000)

@@ -206,7 +206,7 @@ runTests([
             same(true, backend()->lock($id, 15) !== null);
         });
     },
-    'a new session that no replica has confirmed is an outage' => function (): void {
+    'creating a session that no replica confirms throws UnavailableException' => function (): void {
         $fail = fn (string $request) => str_contains($request, 'CREATE') ? "-UNREPLICATED by 0 replicas\r\n" : null;
         withServer(relay($fail), function (string $path): void {
             $backend = backend(['url' => $path]);

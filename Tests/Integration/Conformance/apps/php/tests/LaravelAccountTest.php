@@ -122,7 +122,7 @@ runTests([
             });
         }
     },
-    'sparing another app warns, and a shared namespace spares none' => function (): void {
+    'a revocation warns if it skips another app, and covers all apps in a shared namespace' => function (): void {
         foreach ([[null, 1], ['shared', 0]] as [$name, $count]) {
             $config = ['holdfast.namespace' => $name, 'holdfast.logger' => [$log = new ArrayObject(), 'append']];
             logIn(worker($config + ['app.key' => str_repeat('f', 32)]), $user = newName());
@@ -131,7 +131,7 @@ runTests([
             same($count + 1, count(backend(['namespace' => $name])->sessionsOf($user)));
         }
     },
-    'deleting a user without sessions is a logout too' => function (): void {
+    'deleting a user without sessions prevents a later adoption' => function (): void {
         foreach ([[], ['holdfast.fallback' => fallback([]), 'holdfast.since' => time()]] as $config) {
             same(200, site($user = newName(), $config)(null, fn () => Account::destroy($user))->status);
             same(false, backend()->adopt(newName(), '', TIMES + ['USER' => [$user]]));

@@ -28,7 +28,7 @@ runTests([
             same((int) $isConcurrent, count(preg_grep('/conflict/', (array) $log)));
         }
     },
-    "the wait of Laravel's block() wins" => function (): void {
+    "the wait time of Laravel's block() overrides lock_wait" => function (): void {
         $block = fn ($app) => $app['events']->listen(RouteMatched::class, fn ($event) => $event->route->block(10, 0));
         $worker = worker(['cache.default' => 'array', 'cache.stores.array.driver' => 'array'], $block);
         $id = logIn($worker, newName());

@@ -191,7 +191,7 @@ class BulkTests(unittest.TestCase):
                 change(new_user())
                 sent.assert_called_once()
 
-    def test_it_still_publishes_the_event(self):
+    def test_closing_an_account_without_sessions_publishes_the_event(self):
         events = []
         subscription = django_settings.client(django_settings.options()).subscription
         subscription.close()
@@ -203,18 +203,18 @@ class BulkTests(unittest.TestCase):
             change(user)
             support.wait_until(lambda key=key: ("user", key) in [(each["type"], each["user"]) for each in events])
 
-    def test_it_still_revokes_a_login_that_follows_the_listing(self):
+    def test_closing_an_account_revokes_a_login_created_just_before_the_logout(self):
         key, ids = (user := new_user()).pk, []
         with just_before(("SESSION.LOGOUTALL",), lambda: ids.append(support.create("{}", "USER", key))):
             delete(user)
         self.assertEqual((len(ids), devices(key)), (1, []))
 
-    def test_it_still_invalidates_remember_tokens(self):
+    def test_closing_an_account_without_sessions_invalidates_remember_tokens(self):
         with override_settings(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=(seen := []).append):
             deactivate(user := new_user())
         self.assertEqual(seen, [user])
 
-    def test_it_still_bars_migration(self):
+    def test_closing_an_account_without_sessions_prevents_their_later_migration(self):
         key = str((user := new_user()).pk)
         with override_settings(HOLDFAST_FALLBACK=lambda _: None, HOLDFAST_FALLBACK_SINCE=date.today()):
             delete(user)
@@ -248,7 +248,7 @@ class BulkTests(unittest.TestCase):
 
 
 class TwoAppTests(unittest.TestCase):
-    def test_sparing_another_app_warns_and_a_shared_namespace_spares_none(self):
+    def test_revocation_warns_if_it_skips_another_app_and_covers_all_apps_in_a_shared_namespace(self):
         with self.assertLogs("holdfast_sessions", "WARNING") as log:
             change_password(shared_user())
             with override_settings(HOLDFAST_NAMESPACE="shared"):

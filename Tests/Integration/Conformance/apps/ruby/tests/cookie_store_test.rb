@@ -57,7 +57,7 @@ class CookieStoreFallbackTest < Minitest::Test
     assert_equal [1, 2, 'ann'], browser.data.values_at('a', 'b', 'warden.user.user.key')
   end
 
-  def test_a_marshaled_cookie_that_json_cannot_hold_is_logged_and_counts_as_unknown
+  def test_a_marshaled_cookie_that_cannot_be_converted_to_json_is_logged_and_ignored
     values = ["\xFF\x00".b, "\xFF\x00", { "\xFF".b => 1 }, 200.times.reduce([]) { |inner, _| [inner] }]
     values.each do |nonce|
       browser = old_visitor(unique, { user: user = unique }, nonce:, serializer: :marshal)

@@ -146,7 +146,7 @@ class AppLabelTest < Minitest::Test
     refute_includes log.string, 'another app'
   end
 
-  def test_sparing_another_app_warns
+  def test_a_revocation_warns_if_it_skips_the_sessions_of_another_app
     logged_in(user = unique, key: 'other')
     app
     revoke(user)
