@@ -38,7 +38,8 @@ package struct Permission: Sendable, Hashable {
   /// harmless form, so only `ACL DRYRUN` can check it.
   package static let clientUnpause = Permission("CLIENT UNPAUSE")
 
-  /// What a starting guard reads from other nodes: their marks, and the time of their last write.
+  /// The permissions with which a starting guard reads each other node's `GuardMark` and the time
+  /// of its last write.
   package static func guardStart(in kind: DeploymentKind) -> [Permission] {
     let key = kind == .cluster ? StampKey.name(tag: "0") : StampKey.name
     return [

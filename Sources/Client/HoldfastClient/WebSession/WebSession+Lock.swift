@@ -62,7 +62,7 @@ extension WebSession {
         case .noMaster, .uncertain, .unreplicated:
           outageEnd = outageEnd ?? .now + Self.outageTime
           guard let outageEnd, .now < outageEnd else { throw error }
-          // A failover delays the holder too, so it does not count toward the wait.
+          // A failover delays the lock's holder too, so the wait starts again.
           deadline = .now + max(wait, Self.outagePoll)
         default: throw error
         }

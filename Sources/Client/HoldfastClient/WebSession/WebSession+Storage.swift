@@ -113,8 +113,9 @@ extension WebSession {
     if isRenewalDue || hasNewLifetime || stored.id != givenID { sendsCookie = true }
   }
 
-  /// Saves the session, and merges concurrent changes by key. The changes are compared here first,
-  /// because the daemon's merge does not report an overwrite.
+  /// Saves the session. If another request has saved it meanwhile, merges the changes by key. The
+  /// daemon's merge does not report a key that both requests changed, so that is checked here
+  /// first.
   private func write(_ stored: Stored) async throws {
     let mayOverwrite = lock != nil || lockPolicy != .skip || !settings.locksSessions
     var (data, version) = (values.object, stored.version)

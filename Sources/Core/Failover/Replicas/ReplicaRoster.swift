@@ -106,7 +106,7 @@ package struct ReplicaRoster: Sendable, Equatable {
     }
   }
 
-  /// How many replicas are left out for being slow, once the others have a write.
+  /// How many slow replicas a write need not wait for, because a faster one can confirm it.
   var slowCount: Int {
     guard !slow.isEmpty, evidence == .current else { return 0 }
     return lists.map { list in

@@ -95,7 +95,7 @@ struct ShardReplicas: Sendable, Equatable {
 
   var availableAddresses: [NodeAddress] { members.filter(\.isAvailable).compactMap(\.address) }
 
-  /// How many replicas are left out for being slow, once the others have a write.
+  /// How many slow replicas a write need not wait for, because a faster one can confirm it.
   var slowCount: Int {
     let count = members.count { $0.isAvailable && $0.isSlow }
     return count < availableCount ? count : 0

@@ -56,7 +56,7 @@ package struct SwitchoverFacts: Sendable {
   package var avoidsSlowNodes = false
   /// Whether daemons have recently sent exactly-once writes to database 0.
   package var hasStamps = false
-  /// The nodes that writes may not wait for, because they are slow.
+  /// The slow nodes that some daemon's writes might not have waited for.
   package var exemptNodes: Set<NodeAddress> = []
 
   package init(address: NodeAddress, master: Node, leader: SentinelPoll) {
@@ -122,7 +122,8 @@ package struct SwitchoverFacts: Sendable {
       || ([leader] + otherSentinels).contains { $0.record?.restriction.isVoteOnly == true }
   }
 
-  /// A guard cannot tell which replica the daemons avoid.
+  /// Whether daemons might confirm writes without this replica. A guard (`nodeStop`) cannot tell
+  /// which replica is slow, so it assumes this of every replica if daemons may omit any.
   private func isExempt(_ replica: NodeAddress, _ purpose: SwitchoverPurpose) -> Bool {
     exemptNodes.contains(replica) || purpose == .nodeStop && mayAnyDaemonOmitReplica
   }

@@ -13,7 +13,7 @@ final class SessionRun {
     case call(ticket: UInt64)
     /// A client's command that the host answers.
     case asked(isSilent: Bool)
-    /// The read of a client's lock command.
+    /// The session read that runs alongside a client's `SESSION.LOCK` with the option `GET`.
     case readAhead(ReadAhead)
     /// One shard's part of a step of another run, in a cluster.
     case part(ClusterPart)

@@ -295,6 +295,7 @@ final class SessionRunner: WorkerComponent {
 }
 
 extension Worker {
-  /// Protects `VERSION` against the reuse of a version that any of the host's workers has read.
+  /// Gives this worker the host's record of reads. With it, a write's `VERSION` check detects a
+  /// version number that was reused after a failover, whichever worker did the read.
   package func share(_ reads: VersionReads) { sessions.backlog.reads = reads }
 }

@@ -91,7 +91,8 @@ extension Upstream {
     hold(client, item)
   }
 
-  /// Gives the lock table a reply that is about to be held. No client waits for it afterward.
+  /// Gives the lock table the master's reply immediately, without waiting for replicas. The reply
+  /// is still held and reported again later, but no client waits for that.
   private func reportEarly(_ item: HeldReply, ticket: UInt64) {
     guard let value = item.reply.withUnsafeBytes({ RESPValue(reply: $0) }) else { return }
     context.outbox.append(.callAnswered(ticket: ticket, value))

@@ -37,8 +37,9 @@ extension Upstream {
       + "(failover.sessionLeaseMilliseconds)"
   }
 
-  /// A revocation grants no access, a command that has begun to write must finish, and a call with
-  /// a fallback does not wait for its shard.
+  /// Clients' session commands need the lease, with three exceptions: a revocation grants no
+  /// access, a command that has begun to write must finish, and a call with a fallback does not
+  /// wait for its shard.
   private func needsSessionLease(_ run: SessionRun) -> Bool {
     if case .part(let part) = run.purpose, part.fallback != nil { return false }
     if case .readAhead = run.origin.purpose { return true }

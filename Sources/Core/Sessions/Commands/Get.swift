@@ -149,7 +149,8 @@ struct SessionGet: Procedure {
     hint = plain?.hint(
       followed.stored, record, ttlMilliseconds: ttl, nowMilliseconds: now, known: known,
       flow.epochs.global)
-    // Without a new hint, this worker has already read or written the version.
+    // Record the read only if there is a new hint. Otherwise this worker has already read or
+    // written this version.
     if let digest = hint?.content?.digest {
       context.reads?.record(followed.stored, version: record.version, digest: digest, at: now)
     }

@@ -14,7 +14,7 @@ package struct LockTable: Sendable {
   private var index = LockIndex()
   var tickets: [UInt64: LockName] = [:]
   var ticketCount: UInt64 = 0
-  /// By the ticket of the reply that replicas have confirmed.
+  /// The releases that await replicas, keyed by the ticket under which their confirmation arrives.
   var unconfirmedReleases: [UInt64: UnconfirmedRelease] = [:]
   var waiterCount = 0
   var heldCounts: [LockOwner: Int] = [:]

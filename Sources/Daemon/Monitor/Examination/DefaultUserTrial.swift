@@ -34,8 +34,8 @@ package struct DefaultUserTrial: Sendable {
     }
     let verdicts: [Bool] = zip(reasons, reasons.dropFirst(count)).compactMap { ofDefault, own in
       guard let ofDefault, let own else { return nil }
-      // Only a denied command counts, because the daemon's user may lack access to just the
-      // sample's key.
+      // The default user need not replay a command that the daemon's user may not run. A denied key
+      // is no such exemption, because the daemon's user may still write other keys.
       let isNeverSent: Bool = own != "OK" && PermissionTrials.cause(own) == .command
       return ofDefault == "OK" || isNeverSent
     }

@@ -23,7 +23,7 @@ extension TopologyMonitor {
       let peers = (shard ?? []).filter { $0 != node && nodes.contains($0) }
       let report = await self.check(node, peers: peers)
       guard report.failure != nil else { return report }
-      // Sentinel closes all connections when it reconfigures a node.
+      // Retry once, because Sentinel closes all connections when it reconfigures a node.
       return await self.check(node, peers: peers)
     }
   }

@@ -218,8 +218,9 @@ struct MasterlessShard {
     let isMasterWaitingWithData = masterDisk?.hasData == true
     let masterStartsFirst = !beatsMaster(disk) || isMasterWaitingWithData && !electable.isEmpty
     if masterStartsFirst { return .wait(.masterStarting(master)) }
-    // A replica that has started unchecked must not be the only candidate. If its guard is an older
-    // version, the master's guard may be too, and would wait for this node.
+    // If a replica has started unchecked, start this node too, so that the unchecked one is not the
+    // only candidate for promotion. Waiting could also deadlock: if that replica's guard is an
+    // older version, the master's guard may be too, and would wait for this node.
     let unchecked = nodes { $0.isUnreadable || $0.report?.hasBeenLinked == false }
     let outdatedReplicaCouldBeElected =
       !isMasterWaitingWithData && !unpromotable.isSuperset(of: unchecked)

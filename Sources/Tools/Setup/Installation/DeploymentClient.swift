@@ -79,7 +79,7 @@ struct DeploymentClient {
     return false
   }
 
-  /// The generation of each app host whose daemon is connected.
+  /// The generation of passwords that each app host with a connected daemon has recorded, or 0.
   func appGenerations(in census: Census) async throws -> [String: Int] {
     var generations: [String: Int] = [:]
     for (address, answer) in census.answers where answer.node != nil {

@@ -82,8 +82,8 @@ package struct Installer {
   }
 
   /// Marks the end of the checks. A server may get new passwords even if the update then fails, so
-  /// the passwords are recorded first. If they are unchanged, the host still accepts the previous
-  /// directory after a failure.
+  /// they are recorded first. If the passwords and the stage are unchanged, nothing is recorded
+  /// yet, so that the previous directory can still be installed after a failure.
   mutating func begin(at stage: PasswordStage) throws {
     hasBegun = true
     let installed = record.isUnfinished ? nil : try record.manifest()

@@ -145,7 +145,8 @@ struct FailoverConditions {
     if offsets.values.max() ?? 0 < master.offset { return "all replicas are missing writes" }
     // Only the sentinels' messages advance the offset of a master that rejects writes.
     if cause == .diskError { offsets = offsets.mapValues { min($0, master.offset) } }
-    // A wrong prediction would lose the acknowledged writes that a slow replica lacks.
+    // A slow replica may lack acknowledged writes. They would be lost if Sentinel selected it, so
+    // do not rely on predicting Sentinel's choice.
     let highest = offsets.values.max() ?? 0
     let slow = selection.possible.first { input.mayBeAvoided($0) && offsets[$0] ?? .max < highest }
     if cause != .restart, let slow {

@@ -32,7 +32,8 @@ struct ReplicaRenewal {
   private var trust = Trust.none
   /// Whether the last round was rejected, or timed out before a replica confirmed it.
   private(set) var hasRoundFailed = false
-  /// Whether the voters have been asked since the whole in-sync set last confirmed a round in time.
+  /// Set when the voters are asked to renew the lease. They keep renewing it until the whole
+  /// in-sync set confirms a round before that round ends.
   var needsVoters = false
   private var followsSilence = false
   private var failingSince: Instant?
@@ -112,7 +113,8 @@ struct ReplicaRenewal {
       return answer.count >= max(1, view.replicaCount) ? askedAt : nil
     }
     return Self.confirmation(answer, askedAt, &pending.all) { offset, replicas in
-      // A promoted replica looks like a slow one until the master drops its connection.
+      // Unlike a write, this renewal also needs the slow replicas, because a promoted replica looks
+      // like a slow one until the master drops its connection.
       (view.slowReplicaCount == 0 || replicas.allSatisfy { $0.offset ?? offset >= offset })
         && view.inSyncCoverage(of: offset, replicas, earlierOffset: 0)?.isSufficient(minReplicas: 1)
           == true

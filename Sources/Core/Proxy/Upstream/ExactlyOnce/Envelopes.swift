@@ -6,7 +6,8 @@ import RESP
 /// Wraps a link's writes in envelopes as they are sent, and unwraps their replies. The link's queue
 /// holds only the original commands.
 ///
-/// No command is sent behind an unanswered ``Envelope``, so an aborted one is retried in order.
+/// Only the ``Barrier``'s commands and time marks, which can be repeated, are sent behind an
+/// unanswered ``Envelope``. An aborted envelope is therefore retried in order.
 struct Envelopes: UpstreamComponent {
   /// One connection's state.
   final class Wire {
@@ -78,7 +79,9 @@ struct Envelopes: UpstreamComponent {
     }
   }
 
-  /// A write without a stamp could succeed after an earlier one was aborted because of its stamp.
+  /// Whether sending must wait for the envelopes in flight. For ``SingleEnvelopes``, it waits only
+  /// while no stamp can be issued: a later write would go without one, and could overtake an
+  /// earlier write that is aborted because of its stamp.
   private func mustAwaitReplies(_ link: Link, _ wire: Wire) -> Bool {
     wire.envelope != nil
       || wire.hasEnvelopes

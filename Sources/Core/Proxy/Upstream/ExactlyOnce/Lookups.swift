@@ -4,7 +4,8 @@ import RESP
 /// The reads that ``Stamps`` has sent to find out what became of a write.
 final class Lookups {
   enum State {
-    /// The position of the request, which is forgotten if its connection is lost.
+    /// The read awaits its reply, under this key in `stampState.requests`. A lost connection
+    /// removes that entry, and the read is then sent again.
     case sent(UInt64)
     /// A reply holds for one master only, because a rollback can bring the write back.
     case answered(RESPValue, generation: UInt64)
