@@ -40,7 +40,7 @@ import Testing
     ])
   func bashCompletes(line: String, offers: String) async throws {
     let script = """
-      source "$0"
+      source <("$0" --generate-completion-script bash)
       COMP_LINE=$1 COMP_POINT=${#1}
       read -ra COMP_WORDS <<<"$1"
       COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
@@ -49,8 +49,9 @@ import Testing
       """
     let folder = try TestDirectory()
     try folder.write("marker", "")
-    let completion = Project.path("systemd/completions/holdfast.bash")
-    let words = ["-c", script, completion, line.replacing("@", with: folder.path)]
+    let words = [
+      "-c", script, try Program.find("holdfast"), line.replacing("@", with: folder.path),
+    ]
     let run = try await runProgram("/bin/bash", words, in: folder)
     #expect(run.output == offers.replacing("@", with: folder.path) + "\n", "\(run)")
   }

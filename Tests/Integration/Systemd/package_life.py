@@ -66,6 +66,12 @@ def install(package):
     for page in ("holdfastd.8", "holdfast.1", "holdfastd.yaml.5"):
         path = f"/usr/share/man/man{page[-1]}/{page}.gz"
         check(f"{package.name} installed: {page}", os.path.exists(path))
+    for path, start in (("bash-completion/completions/holdfast", "# SPDX"),
+                        ("zsh/vendor-completions/_holdfast", "#compdef holdfast"),
+                        ("fish/vendor_completions.d/holdfast.fish", "# SPDX")):
+        with open(f"/usr/share/{path}", encoding="utf-8") as file:
+            script = file.read()
+        check(f"{package.name} installed: {path}", script.startswith(start) and "switchover" in script, script[:80])
 
 
 def upgrade(package):
