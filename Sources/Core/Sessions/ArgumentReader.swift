@@ -67,8 +67,11 @@ struct ArgumentReader {
     return word
   }
 
+  /// Drivers recognize an older daemon by this text.
+  static let invalidOption = "is not a valid option"
+
   func unknown(_ allowed: String) -> CommandError {
-    failure("argument \(position - 1) is not a valid option; allowed: \(allowed)")
+    failure("argument \(position - 1) \(Self.invalidOption); allowed: \(allowed)")
   }
 
   mutating func value(of option: String) throws(CommandError) -> [UInt8] {

@@ -37,7 +37,7 @@ extension SessionRunner {
     }
     switch parsed {
     case .refused(var answer):
-      if case .error(let text) = answer { answer = .error("\(text); \(LockWithRead.usageHint)") }
+      if case .error(let text) = answer { answer = .error(LockWithRead.explain(text)) }
       let version = client.version
       context.reply(client) { answer.write(into: &$0, version) }
       return .done

@@ -3,9 +3,6 @@ import RESP
 
 /// A `SESSION.LOCK` with the option `GET`, as two commands.
 package struct LockWithRead {
-  /// Ends an error about the read's options, which are often the lock's options in the wrong place.
-  package static let usageHint = "in SESSION.LOCK, GET and its options come last"
-
   package let lock: [[UInt8]]
   package let read: [[UInt8]]
   /// Whether the read may run before the lock is granted. A wait for the lock would outdate the
@@ -29,5 +26,11 @@ package struct LockWithRead {
       $0 < end && ArgumentReader.word(words[$0]) == "WAIT" && all[$0 + 1] != bytes("0")
     }
     mayOverlap = !waits && request.afterSwitch == nil
+  }
+
+  /// Adds a hint to the read's error about an unknown option, which is often one of the lock's.
+  package static func explain(_ error: String) -> String {
+    guard error.contains(ArgumentReader.invalidOption) else { return error }
+    return "\(error); in SESSION.LOCK, GET and its options come last"
   }
 }
