@@ -31,7 +31,7 @@ func modules(in directory: String, _ targets: [Target]) -> [Target] {
   return targets
 }
 
-// The layers, from the bottom up. Sources/README.md shows which may import which.
+// Sources/README.md shows which of these layers may import which.
 let base = modules(
   in: "Sources/Base",
   [

@@ -17,7 +17,8 @@ struct ExaminationFallbackTests {
     var called: Set<String> = []
     for file in try FileManager.default.subpathsOfDirectory(atPath: directory)
     where file.hasSuffix(".swift") {
-      let parts = try Project.text("Sources/Core/Sessions/\(file)").components(separatedBy: "call('")
+      let parts = try Project.text("Sources/Core/Sessions/\(file)").components(
+        separatedBy: "call('")
       // The scripts tolerate the failure of a `pcall`.
       for (before, after) in zip(parts, parts.dropFirst()) where !before.hasSuffix("p") {
         called.insert(String(after.prefix { $0 != "'" }))

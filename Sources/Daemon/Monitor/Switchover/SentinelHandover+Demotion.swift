@@ -117,8 +117,8 @@ extension SentinelHandover {
       "sentinel \(link.address) has not promoted a replica in time", isFinal: true)
   }
 
-  /// With a short `down-after-milliseconds`, the pause cannot be renewed. The old master would then
-  /// resume its writes, and get ahead of the promoted replica.
+  /// Demotes the old master early if its pause cannot be renewed, as with a short
+  /// `down-after-milliseconds`. It would otherwise resume, and get ahead of the promoted replica.
   private mutating func demoteBeforePauseExpires(inFavorOf node: NodeAddress, _ others: Replicas)
     async
   {
