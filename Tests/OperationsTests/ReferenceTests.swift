@@ -59,6 +59,7 @@ struct ReferenceTests {
 
   @Test func theEventsReferenceIsCurrent() throws {
     var text = ""
+    var table = "| Name | Priority | Meaning |\n|---|---|---|\n"
     for entry in try Project.text("systemd/holdfast.catalog").split(separator: "\n-- ").dropFirst()
     {
       let lines = entry.split(separator: "\n").map(String.init)
@@ -70,7 +71,10 @@ struct ReferenceTests {
       let explanation = "\(subject). \(body.joined(separator: " "))".replacing("@", with: "")
       text += ".TP\n\\fB\(event.name)\\fR (\(event.priority.name), \(event.rawValue))\n"
       text += "\(explanation)\n"
+      let meaning = subject.replacing("@", with: "`")
+      table += "| `\(event.name)` | \(event.priority.name) | \(meaning) |\n"
     }
+    #expect(try GeneratedSection("events", of: "reference/events.md").matches(table))
     let path = "systemd/man/holdfast-events.7"
     let heading = ".SH EVENTS\n"
     let introduction: String = try Project.text(path).components(separatedBy: heading)[0]
