@@ -276,11 +276,11 @@ extension KeyTable {
     Field(
       "hasten", \.fastFailover, .choice,
       "Send `SENTINEL FAILOVER` as soon as the master refuses connections and the sentinels have "
-        + "lost it too. On a cluster, send `CLUSTER FAILOVER FORCE` to the best replica.",
+        + "lost it too. On a cluster, send `CLUSTER FAILOVER FORCE` to the best replica. Also "
+        + "replace a master that restarts with older data or cannot save to disk.",
       details:
         "It helps if `down-after-milliseconds` is 3000 or more. An ACL user on the sentinels "
-        + "needs `+sentinel|failover`. It also replaces a master that restarts with older data or "
-        + "cannot save to disk. See guides/fast-failover.md in the manual."
+        + "needs `+sentinel|failover`. See guides/fast-failover.md in the manual."
     ),
     Field(
       "hostLossMilliseconds", \.hostLossMilliseconds, .milliseconds(0...60_000),

@@ -244,7 +244,7 @@ extension Feature {
       "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
         + "writes stop while no replica is in sync."
     case .exactlyOnce:
-      "retries the writes that a failover has discarded, and runs none twice. Cost: "
+      "retries the writes that a failover has discarded, and never runs one twice. Cost: "
         + "more CPU for writes, and the key \(stamps)."
     }
   }

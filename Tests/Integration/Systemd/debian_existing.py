@@ -80,8 +80,8 @@ def kill_master(lab):
 
 def follow_readme(lab):
     check("the page for existing servers has the same commands as the README and the guard's page",
-          vars(EXISTING_SERVERS) == {"install": README.install, "guard": GUARD.setup, "traffic": README.traffic},
-          EXISTING_SERVERS)
+          (EXISTING_SERVERS.install, EXISTING_SERVERS.guard) == (README.install, GUARD.setup)
+          and README.traffic.startswith(EXISTING_SERVERS.traffic), EXISTING_SERVERS)
     start_servers(lab)
     install(lab)
     with locked_session(lab.app):

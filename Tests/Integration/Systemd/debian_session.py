@@ -27,8 +27,8 @@ def locked_session(host):
                 lines.append(line.strip())
             return lines[0] if lines else "no reply"
 
-        values["id"] = first_value(CREATE)
-        values["token"] = first_value(LOCK)
+        values["<id>"] = first_value(CREATE)
+        values["<token>"] = first_value(LOCK)
         yield
         replies = [first_value(command).partition(" ")[0] for command in (GET, LOCK_AGAIN, SET)]
     check("a session and its lock survive a killed master", replies == ["cart=7", "LOCKBUSY", "2"], replies)
