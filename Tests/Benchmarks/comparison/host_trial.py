@@ -29,18 +29,16 @@ class HostClient(Client):
     # down-after-milliseconds or cluster-node-timeout.
     timeout_milliseconds: int = topology.SERVER_TIMEOUT_MILLISECONDS
 
+    def setup(self, round_number: int) -> Setup:
+        return Setup.for_round(round_number, is_cluster=self.is_cluster, timeout_milliseconds=self.timeout_milliseconds,
+                               uses_acls=self.proxy == "holdfastd")
+
 
 @dataclass(frozen=True)
 class HostTrial:
     client: HostClient
     fault: HostFault
     round: int
-
-    @property
-    def setup(self) -> Setup:
-        return Setup.for_round(self.round, is_cluster=self.client.is_cluster,
-                               timeout_milliseconds=self.client.timeout_milliseconds,
-                               uses_acls=self.client.proxy == "holdfastd")
 
 
 def start_app_host(lab: HostLab, client: HostClient) -> Load:
@@ -95,7 +93,7 @@ def measure(lab: HostLab, trial: HostTrial) -> dict[str, Any]:
 def main() -> None:
     fields = json.loads(sys.argv[1])
     trial = HostTrial(**{**fields, "client": HostClient(**fields["client"])})
-    with labs.create(trial.setup) as lab:
+    with labs.create(trial.client.setup(trial.round)) as lab:
         try:
             print(json.dumps(measure(lab, trial)))
         except RuntimeError as error:

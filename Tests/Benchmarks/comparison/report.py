@@ -13,10 +13,11 @@ from .footprint import FOOTPRINT
 from .host_loss import CLUSTER_HOST_LOSS, SENTINEL_HOST_LOSS
 from .page_cost import PAGE_COST
 from .section import Results, paragraph, progress
+from .slow_nodes import SLOW_NODES
 from .throughput import CPU
 
 SECTIONS = {"events": ROUTINE_EVENTS, "guarded-events": GUARDED_EVENTS,
-            "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS,
+            "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS, "slow-nodes": SLOW_NODES,
             "failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
             "delay": DELAY, "pages": PAGE_COST, "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER,
             "footprint": FOOTPRINT}

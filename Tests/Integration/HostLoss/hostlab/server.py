@@ -52,14 +52,14 @@ class Server(deployment.Server):
         self.process.wait(STOP_SECONDS)
 
     @contextlib.contextmanager
-    def throttled(self) -> Iterator[None]:
-        """Stops the process for 160 of every 200 ms, as a CPU quota does."""
+    def throttled(self, running: float = 0.04, stopped: float = 0.16) -> Iterator[None]:
+        """Alternately runs and stops the process for these seconds, as a CPU quota does."""
         ended = threading.Event()
 
         def cycle() -> None:
-            while not ended.wait(0.04):
+            while not ended.wait(running):
                 self.process.send_signal(signal.SIGSTOP)
-                ended.wait(0.16)
+                ended.wait(stopped)
                 self.process.send_signal(signal.SIGCONT)
 
         thread = threading.Thread(target=cycle, daemon=True)
