@@ -11,7 +11,7 @@ from .fallback import FallbackSession
 from .memory import clear_memory
 from .users import Device, Revocation
 
-__version__ = "1.2.1"
+__version__ = "1.3.0"
 __all__ = [
     "ConfigurationError", "Device", "FallbackSession", "Revocation", "RevocationEvent", "SessionBusyError",
     "SessionConflictError", "SessionLimitError", "SessionUnavailableError", "clear_memory", "is_outage",

@@ -3,6 +3,6 @@
 
 module Holdfast
   module Sessions
-    VERSION = '1.2.1'
+    VERSION = '1.3.0'
   end
 end
