@@ -230,6 +230,24 @@ import Testing
     }
   }
 
+  /// The write's script cannot reach that lock, so the lock table must release it.
+  @Test func aRetriedSaveLeavesTheLockUnderThePreviousIDToTheLockTable() async throws {
+    try await withSessions { rig, runner in
+      try Self.setFormer(runner)
+      let host = try rig.connect()
+      let id = text(try host.create("a"))
+      let session = try host.keys.prefix + bytes("session:") + host.stored(bytes(id))
+      _ = try host.redis(bytes("HSET"), session, bytes("former"), bytes("before"))
+      _ = try host.redis(
+        bytes("SETEX"), host.keys.legacyLock(bytes("before")), bytes(600), bytes("ab:1"))
+      for attempt in ["first", "retry"] {
+        let reply = try host.run("SET", id, "b", "VERSION", "1", "TOKEN", "ab:1", "UNLOCK")
+        #expect(reply == .value(.integer(2)), "\(attempt)")
+        #expect(host.last?.lockRelease?.isExecuted == false, "\(attempt)")
+      }
+    }
+  }
+
   @Test(arguments: [0, 31], [false, true])
   func shortDataWithTheEncryptionMarkIsReadAsIs(padding: Int, hasKey: Bool) async throws {
     let key = try #require(EncryptionKeys.Key(hexadecimal: String(repeating: "a", count: 64)))

@@ -143,6 +143,24 @@ import Testing
     }
   }
 
+  /// An evicted index hides the user's attached keys, so the logout must not be confirmed.
+  @Test(arguments: SteppedHost.Mode.allCases, ["a", "b", "c"])
+  func aLogoutWithoutWaitNoticesAnEvictedIndex(mode: SteppedHost.Mode, user: String) async throws {
+    try await SteppedHost.with(mode) { host in
+      host.call("SESSION.CREATE a ID \(Self.id) USER \(user)")
+      host.settle()
+      try #require(try host.redis.command(["DEL", "user:{\(user)}:sessions"]) == .integer(1))
+      var stats: [UInt8] = []
+      stats.writeBulk("evicted_keys:1\r\n")
+      let server = host.shard(of: user).server
+      server.fault = { [stats, usual = server.fault] line, connection in
+        line == "INFO stats" ? .bytes(stats, isLast: false) : usual?(line, connection)
+      }
+      let reply = FakeClient.text(host.call("SESSION.LOGOUTALL \(user) NOWAIT").reply)
+      #expect(reply.contains("pending"), "\(reply)")
+    }
+  }
+
   /// The spared session gets its new epoch in an optional call.
   @Test(arguments: SteppedHost.Mode.allCases)
   func aConfirmationCoversOptionalWrites(mode: SteppedHost.Mode) async throws {

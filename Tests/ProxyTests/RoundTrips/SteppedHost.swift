@@ -78,6 +78,8 @@ final class SteppedHost {
     call("SESSION.GET \(id) NOTOUCH").reply.elements?.first?.text
   }
 
+  func shard(of tag: String) -> SteppedShard { shards[slots[HashSlot(key: tag.utf8).index] ?? 0] }
+
   func areOnOneShard(_ tags: String...) -> Bool {
     Set(tags.map { slots[HashSlot(key: $0.utf8).index] }).count == 1
   }
