@@ -277,12 +277,11 @@ struct Discovery {
       throw SetupError("Redis rejects database \(target.database) (\(text)). Check the URL.")
     }
     progress("Connected to the master at \(address).")
-    var replicas: [NodeAddress] = []
+    var replicas: [ConnectedReplica] = []
     answer.replies.first?.forEachInfoLine { name, value in
-      if let replica = ConnectedReplica(name: name, value: value) {
-        replicas.append(replica.address)
-      }
+      guard let replica = ConnectedReplica(name: name, value: value) else { return }
+      replicas.appendSuperseding(replica)
     }
-    return replicas
+    return replicas.map(\.address)
   }
 }

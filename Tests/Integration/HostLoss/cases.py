@@ -15,7 +15,8 @@ import slow_replicas
 import switchovers
 import traffic_peaks
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
-from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
+from host_checks import (
+    SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition, returned_replica)
 from hostlab.lab import HostLab, Setup
 from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RESENT, REPEATED, Symptoms
 from routine_events import EVENTS, kill_without_stale_reads
@@ -154,6 +155,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "partition, asynchronous", Case(partial(partition, is_durable=False), small, NO_DURABILITY)
     yield "partial partition", Case(partial_partition, plain)
     yield "lost replica", Case(lost_replica, plain)
+    yield "returned replica", Case(returned_replica, plain)
     sick = {"slow replica": Case(
         slow_replicas.throttled, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))}
     if plain.is_cluster:
@@ -229,6 +231,7 @@ QUICK = (
     "cluster: unanswered SET",
     "sentinel: unanswered DEL",
     "cluster: lost replica",
+    "sentinel: returned replica",
     "cluster: lost master, TLS and ACLs",
     "sentinel: lost master and lowest sentinel",
     "sentinel: control, lost master without durability",

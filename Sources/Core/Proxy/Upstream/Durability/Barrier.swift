@@ -157,7 +157,7 @@ struct Barrier {
         return isVoid = isVoid || isRequired
       }
       let acknowledged = progress.replicas.compactMap(\.offset)
-      wasUnanimous = count >= acknowledged.count
+      wasUnanimous = count >= acknowledged.count + progress.staleCount
       // Exactly `count` replicas have the round's writes, so the lowest of their offsets has too.
       let lowest = wasUnanimous ? acknowledged.min() : nil
       answer?.progress = (offset ?? lowest ?? progress.offset, progress.replicas)

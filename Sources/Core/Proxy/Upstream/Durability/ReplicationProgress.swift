@@ -8,6 +8,8 @@ struct ReplicationProgress {
 
   let offset: UInt64
   private(set) var replicas: [ConnectedReplica] = []
+  /// The stale connections that `replicas` omits. `WAIT` can still count them.
+  let staleCount: Int
 
   /// Parses the reply to ``command``; nil if it is an error or the node is not a master.
   init?(_ reply: UnsafeRawBufferPointer) {
@@ -16,10 +18,11 @@ struct ReplicationProgress {
       let offset = info.infoField("master_repl_offset").flatMap({ UInt64($0) })
     else { return nil }
     self.offset = offset
-    var replicas: [ConnectedReplica] = []
+    var (replicas, staleCount) = ([ConnectedReplica](), 0)
     info.forEachInfoLine { name, value in
-      if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }
+      guard let replica = ConnectedReplica(name: name, value: value) else { return }
+      staleCount += replicas.appendSuperseding(replica)
     }
-    self.replicas = replicas
+    (self.replicas, self.staleCount) = (replicas, staleCount)
   }
 }
