@@ -1,16 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The sections `events` and `guarded-events`: what apps see during crashes, restarts and other routine events."""
 import itertools
-import json
 
-import children
 from hostlab.oracle import ANOMALIES
 from routine_events import EVENTS, Event
 
+from .batch import Job, run_batch
 from .event_trial import TOPOLOGIES
 from .guarded import EVENTS_WITH_GUARD
 from .host_loss import in_namespace
-from .section import Options, Results, Section, paragraph, progress, spread, table
+from .section import Options, Results, Section, paragraph, spread, table
 
 ROUNDS = 3
 
@@ -20,21 +19,15 @@ def measure(options: Options, events: dict[str, Event], *flags: str) -> Results:
         raise RuntimeError(f"unknown event '{unknown[0]}'; choose from {'; '.join(events)}")
     rounds = options.rounds or ROUNDS
     # The slowest come first, so that the last trials end at about the same time.
-    trials = list(itertools.product(options.events or reversed(events), range(rounds), TOPOLOGIES))
-    commands = [in_namespace("event_trial", servers, event, str(number), *flags) for event, number, servers in trials]
-    runs, failures = [], []
-    for index, output in children.run_concurrently(commands, options.jobs):
-        event, number, servers = trials[index]
-        title = f"{servers}, {event}, round {number + 1}"
-        if output is None:
-            failures.append(f"{title}: the trial failed")
-            progress(failures[-1])
-            continue
-        run = {"topology": servers, "event": event, "round": number, **json.loads(output)}
-        runs.append(run)
-        progress(f"{title}: pause {run['pause']:.2f} s"
-                 + "".join(f", {count} {name}" for name, count in (run["errors"] | run["anomalies"]).items()))
-    return {"rounds": rounds, "jobs": options.jobs, "runs": runs, "failures": failures}
+    trials = itertools.product(options.events or reversed(events), range(rounds), TOPOLOGIES)
+    batch = [Job(f"{servers}, {event}, round {number + 1}", {"topology": servers, "event": event, "round": number},
+                 in_namespace("event_trial", servers, event, str(number), *flags)) for event, number, servers in trials]
+    return {"rounds": rounds, **run_batch(batch, options.jobs, _summary)}
+
+
+def _summary(run: Results) -> str:
+    faults = run["errors"] | run["anomalies"]
+    return f"pause {run['pause']:.2f} s" + "".join(f", {count} {name}" for name, count in faults.items())
 
 
 def _row(runs: list[Results]) -> list[str]:

@@ -6,11 +6,10 @@ import statistics
 import sys
 from dataclasses import dataclass
 
-import children
-
 from . import chart, peers
+from .batch import Job, run_batch
 from .host_trial import PARTITION_SECONDS, HostFault
-from .section import Options, Results, Section, paragraph, progress, spread, table
+from .section import Options, Results, Section, paragraph, spread, table
 from .trial import FREEZE_SECONDS, Client, Fault, Trial
 from .variations import ASYNCHRONOUS, DEFAULT_SETTINGS
 
@@ -38,21 +37,12 @@ class Comparison:
 
     def measure(self, options: Options) -> Results:
         rounds = options.rounds or ROUNDS
-        trials = [(name, fault, number) for number in range(rounds) for fault in self.faults for name in self.clients]
-        commands = [self.command(self.clients[name], fault, number) for name, fault, number in trials]
-        runs, failures = [], []
-        for index, output in children.run_concurrently(commands, options.jobs):
-            name, fault, number = trials[index]
-            title = f"{name}, {fault}, round {number + 1}"
-            if output is None:
-                failures.append(f"{title}: the trial failed")
-                progress(failures[-1])
-                continue
-            run = {"client": name, "fault": fault, "round": number, **json.loads(output)}
-            runs.append(run)
-            progress(f"{title}: pause {run['pause']:.2f} s, {run['errors']} errors, {run['lost']} lost")
-        return {"rounds": rounds, "jobs": options.jobs, "peers": peers.versions(*self.peers),
-                "clients": list(self.clients), "runs": runs, "failures": failures}
+        batch = [Job(f"{name}, {fault}, round {number + 1}", {"client": name, "fault": fault, "round": number},
+                     self.command(client, fault, number))
+                 for number in range(rounds) for fault in self.faults for name, client in self.clients.items()]
+        results = run_batch(batch, options.jobs,
+                            lambda run: f"pause {run['pause']:.2f} s, {run['errors']} errors, {run['lost']} lost")
+        return {"rounds": rounds, "peers": peers.versions(*self.peers), "clients": list(self.clients), **results}
 
 
 def _grouped(results: Results) -> dict[str, dict[str, list[Results]]]:

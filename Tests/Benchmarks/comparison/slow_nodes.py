@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The section `slow-nodes`: how much of its write rate an app keeps while one node is slow."""
 import itertools
-import json
 
-import children
-
+from .batch import Job, run_batch
 from .host_loss import in_namespace
-from .section import Options, Results, Section, paragraph, progress, spread, table
+from .section import Options, Results, Section, paragraph, spread, table
 from .slow_trial import CLIENTS, FAULTS, ROLES
 
 ROUNDS = 3
@@ -15,19 +13,11 @@ ROWS = list(itertools.product(reversed(ROLES), FAULTS))
 
 def measure(options: Options) -> Results:
     rounds = options.rounds or ROUNDS
-    trials = [(client, *row, str(number)) for number in range(rounds) for row in ROWS for client in CLIENTS]
-    commands = [in_namespace("slow_trial", *trial) for trial in trials]
-    runs, failures = [], []
-    for index, output in children.run_concurrently(commands, options.jobs):
-        client, role, fault, number = trials[index]
-        title = f"{client}, {role} {fault}, round {int(number) + 1}"
-        if output is None:
-            failures.append(f"{title}: the trial failed")
-            progress(failures[-1])
-            continue
-        runs.append({"client": client, "node": f"{role} {fault}", **json.loads(output)})
-        progress(f"{title}: {runs[-1]['share']:.2f} of {runs[-1]['before']:.0f} writes per second")
-    return {"rounds": rounds, "jobs": options.jobs, "runs": runs, "failures": failures}
+    batch = [Job(f"{client}, {role} {fault}, round {number + 1}", {"client": client, "node": f"{role} {fault}"},
+                 in_namespace("slow_trial", client, role, fault, str(number)))
+             for number in range(rounds) for role, fault in ROWS for client in CLIENTS]
+    results = run_batch(batch, options.jobs, lambda run: f"{run['share']:.2f} of {run['before']:.0f} writes per second")
+    return {"rounds": rounds, **results}
 
 
 def markdown(results: Results) -> str:
