@@ -5,7 +5,7 @@ import RESP
 final class Lookups {
   enum State {
     /// The read awaits its reply, under this key in `stampState.requests`. A lost connection
-    /// removes that entry, and the read is then sent again.
+    /// removes that entry, which makes the lookup retry its read.
     case sent(UInt64)
     /// A reply holds for one master only, because a rollback can bring the write back.
     case answered(RESPValue, generation: UInt64)
