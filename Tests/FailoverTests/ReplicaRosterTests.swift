@@ -42,6 +42,15 @@ import Testing
       of: 10, offsets.map { ConnectedReplica(address: $0, offset: $1) }, earlierOffset: 0)
   }
 
+  @Test(arguments: [[10, 10], [10, 9], [9, 10]] as [[UInt64]])
+  func everyReplicaAtASharedAddressNeedsTheWrite(offsets: [UInt64]) {
+    let view = driver([b, c].map { ReplicaRecord(address: $0, offset: 5) }).view
+    let shared = offsets.map { ConnectedReplica(address: b, offset: $0) }
+    let coverage = view.inSyncCoverage(
+      of: 10, shared + [ConnectedReplica(address: c, offset: 10)], earlierOffset: 0)
+    #expect(coverage?.missing.map(\.name) == (offsets.contains(9) ? ["\(b)"] : []))
+  }
+
   @Test func aSlowReplicaIsLeftOutOnlyForAHealthyOneThatSentinelPrefers() {
     // With all sentinels on the replicas' host, none needs to be restricted.
     let (b, c) = (NodeAddress(host: "local", port: 6380), NodeAddress(host: "local", port: 6381))

@@ -277,11 +277,12 @@ struct Discovery {
       throw SetupError("Redis rejects database \(target.database) (\(text)). Check the URL.")
     }
     progress("Connected to the master at \(address).")
-    var replicas: [ConnectedReplica] = []
+    var replicas: [NodeAddress] = []
     answer.replies.first?.forEachInfoLine { name, value in
-      guard let replica = ConnectedReplica(name: name, value: value) else { return }
-      replicas.appendSuperseding(replica)
+      if let replica = ConnectedReplica(name: name, value: value) {
+        replicas.append(replica.address)
+      }
     }
-    return replicas.map(\.address)
+    return replicas
   }
 }

@@ -15,10 +15,10 @@ import slow_replicas
 import switchovers
 import traffic_peaks
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
-from host_checks import (
-    SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition, returned_replica)
+from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
 from hostlab.oracle import LOCKED_TWICE, LOST, NOT_RESENT, REPEATED, Symptoms
+from replica_listings import returned_replica, shared_address
 from routine_events import EVENTS, kill_without_stale_reads
 
 import topology
@@ -161,6 +161,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     if plain.is_cluster:
         yield "barred sibling", Case(slow_replicas.barred_sibling, sick["slow replica"].setup)
     else:
+        yield "shared address", Case(shared_address, plain)
         sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
         for name, lossy in ("leader", slow_replicas.lossy_leader), ("voter", slow_replicas.lossy_voter):
             yield f"lossy {name}", Case(lossy, replace(sick["slow replica"].setup, uses_acls=True))
@@ -232,6 +233,7 @@ QUICK = (
     "sentinel: unanswered DEL",
     "cluster: lost replica",
     "sentinel: returned replica",
+    "sentinel: shared address",
     "cluster: lost master, TLS and ACLs",
     "sentinel: lost master and lowest sentinel",
     "sentinel: control, lost master without durability",

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks of lost hosts and partitions. Each returns its symptoms, or raises RuntimeError if it cannot continue."""
-import re
 import socket
 import time
 
@@ -82,24 +81,6 @@ def lost_replica(lab: HostLab, settings: list[str]) -> Symptoms:
     found = stop_and_check(lab, apps)
     expect(not set(lab.promotions()) & set(lab.shards[0]), "the master was replaced, although only its replica is lost")
     return oracle.symptoms(found, clients_of(apps), crashes=len(lab.promotions()), since=began)
-
-
-def returned_replica(lab: HostLab, settings: list[str]) -> Symptoms:
-    """After a power cut, the master still lists a replica's old connection. The new one alone must confirm writes."""
-    apps, (master, returning, other) = start_apps(lab, settings), lab.shards[0]
-    began = time.monotonic()
-    connections = master.ask("CLIENT", "LIST", "TYPE", "replica").decode()
-    port, = re.findall(rf" addr={re.escape(returning.host)}:(\d+)", connections)
-    # The old connection ends only when one of the master's retransmissions reaches the restarted host.
-    for direction in f"ip saddr {returning.host} tcp sport", f"ip daddr {returning.host} tcp dport":
-        lab.network.drop_packets(100, f"{direction} {port}")
-    returning.kill()
-    lab.launch(returning)
-    poll("both connections", lambda: len(master.ask("ROLE")[2]) == len(lab.shards[0]))
-    wait_for_writes(apps, CALM_SECONDS)
-    other.kill()
-    wait_for_writes(apps, CALM_SECONDS)
-    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=0, since=began)
 
 
 def partition(lab: HostLab, settings: list[str], is_durable: bool = True, has_lease: bool = True) -> Symptoms:

@@ -59,7 +59,7 @@ struct ShardPublisher {
     (masterID, served, sinceMilliseconds, impossibleSince) = (nil, nil, nil, nil)
     (view.isFormerMasterResponsive, restartWatch) = (false, ShardRestartWatch())
     (view.address, view.runID, view.replicaCount) = (nil, nil, 0)
-    (view.shardReplicas, view.availableReplicaCount) = (nil, nil)
+    (view.shardReplicas, view.availableReplicaCount, view.staleReplicaConnections) = (nil, nil, [])
     view.state = .waiting(reason: reason)
   }
 
@@ -105,6 +105,7 @@ struct ShardPublisher {
       of: master, followers, probes, absentReplicas, slow: input.avoidedReplicas(of: master),
       crowdedHost: input.crowdedHost)
     view.shardReplicas = replicas
+    view.staleReplicaConnections = probes.identity(of: master)?.staleReplicaConnections ?? []
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)
       settledOffset.observe(identity.offset, at: input.now)

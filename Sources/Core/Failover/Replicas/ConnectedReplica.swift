@@ -6,8 +6,9 @@ package struct ConnectedReplica: Hashable, Sendable {
   package var address: NodeAddress
   /// The replication offset that it has acknowledged; nil during a full synchronization.
   package var offset: UInt64?
-  /// Whether it has missed an acknowledgement. A running replica sends one every second.
-  fileprivate var isSilent = false
+  /// Whether the replica is not online, or has a `lag` of at least two seconds. A running replica
+  /// acknowledges every second.
+  private(set) var isSilent = false
 
   package init(address: NodeAddress, offset: UInt64?) {
     (self.address, self.offset) = (address, offset)
@@ -28,7 +29,7 @@ package struct ConnectedReplica: Hashable, Sendable {
     }
     self.address = address
     offset = field("state=") == "online" ? UInt64(field("offset=")) ?? 0 : nil
-    isSilent = offset != nil && Int(field("lag=")) ?? 0 >= 2
+    isSilent = offset == nil || Int(field("lag=")) ?? 0 >= 2
   }
 
   /// False until it has loaded its snapshot. While it loads, it is online with offset 0.
@@ -36,20 +37,4 @@ package struct ConnectedReplica: Hashable, Sendable {
 
   /// Whether it is replicating and has acknowledged this offset.
   func hasReached(_ target: UInt64) -> Bool { offset.map { $0 >= target } ?? false }
-}
-
-extension [ConnectedReplica] {
-  /// Appends the master's next replica, and removes the stale connections that it supersedes.
-  ///
-  /// After a power cut on a replica's host, the master lists the old connection before the new one,
-  /// for up to `repl-timeout`. Replicas behind NAT can share an address too, but are not silent.
-  ///
-  /// - Returns: The number of removed connections, which the master still counts as online.
-  @discardableResult
-  package mutating func appendSuperseding(_ replica: ConnectedReplica) -> Int {
-    let before = count
-    removeAll { $0.isSilent && $0.address == replica.address }
-    defer { append(replica) }
-    return before - count
-  }
 }

@@ -183,7 +183,7 @@ package struct ReplicaRoster: Sendable, Equatable {
     }
     let unlistedHolders = unlisted.filter { $0.hasReached(offset) }
     let holders =
-      (list.members.filter { $0.connection(among: online)?.hasReached(offset) == true }
+      (list.members.filter { $0.hasReached(offset, among: online) }
       + holdersUnderOtherNames(list, online, unlistedHolders)).filter { $0.priority > 0 }
     var missing: [Missing] = []
     for replica in unlisted where !replica.hasReached(offset) {
@@ -271,6 +271,12 @@ package struct ReplicaRoster: Sendable, Equatable {
 extension ReplicaRoster.Member {
   fileprivate func connection(among connected: [ConnectedReplica]) -> ConnectedReplica? {
     connected.first { addresses.contains($0.address) }
+  }
+
+  /// If several replicas announce its address, any of them may be the one that Sentinel promotes.
+  fileprivate func hasReached(_ offset: UInt64, among online: [ConnectedReplica]) -> Bool {
+    connection(among: online) != nil
+      && online.allSatisfy { $0.hasReached(offset) || !addresses.contains($0.address) }
   }
 
   /// Whether Sentinel ranks this replica below `rival`, even if it reads only this one's offset

@@ -205,9 +205,7 @@ extension NodeIdentity {
     needsReplicas = info.infoField("min_slaves_good_slaves") != nil
     // `slave0:ip=...,port=...,state=online,...`
     info.forEachInfoLine { name, value in
-      if let replica = ConnectedReplica(name: name, value: value) {
-        replicaCount -= replicas.appendSuperseding(replica)
-      }
+      if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }
       guard name.starts(with: "slave".utf8), name.last.map({ (48...57).contains($0) }) == true
       else {
         return

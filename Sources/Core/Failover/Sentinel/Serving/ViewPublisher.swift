@@ -68,6 +68,7 @@ struct ViewPublisher {
     next.roster?.markLost(input.lostReplicas)
     next.roster?.slow = input.avoidedReplicas
     next.roster?.detached = input.detachedReplicas
+    next.staleReplicaConnections = input.generation?.lastIdentity.staleReplicaConnections ?? []
     if let roster = next.roster, let master = input.generation?.lastIdentity {
       next.availableReplicaCount = min(roster.availableCount, master.replicaCount)
     }

@@ -22,6 +22,12 @@ struct Barrier {
       guard let offset, let progress else { return count }
       return max(count, progress.replicas.count { $0.offset ?? 0 >= max(1, offset) })
     }
+
+    func omitting(stale: [ConnectedReplica]) -> Self {
+      var answer = self
+      answer.progress = progress.map { ($0.offset, $0.replicas.omitting(stale: stale)) }
+      return answer
+    }
   }
 
   private enum Step { case asking, publish, offset, wait, progress }
@@ -157,7 +163,7 @@ struct Barrier {
         return isVoid = isVoid || isRequired
       }
       let acknowledged = progress.replicas.compactMap(\.offset)
-      wasUnanimous = count >= acknowledged.count + progress.staleCount
+      wasUnanimous = count >= acknowledged.count
       // Exactly `count` replicas have the round's writes, so the lowest of their offsets has too.
       let lowest = wasUnanimous ? acknowledged.min() : nil
       answer?.progress = (offset ?? lowest ?? progress.offset, progress.replicas)

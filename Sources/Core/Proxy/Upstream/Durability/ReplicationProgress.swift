@@ -8,8 +8,6 @@ struct ReplicationProgress {
 
   let offset: UInt64
   private(set) var replicas: [ConnectedReplica] = []
-  /// The stale connections that `replicas` omits. `WAIT` can still count them.
-  let staleCount: Int
 
   /// Parses the reply to ``command``; nil if it is an error or the node is not a master.
   init?(_ reply: UnsafeRawBufferPointer) {
@@ -18,11 +16,10 @@ struct ReplicationProgress {
       let offset = info.infoField("master_repl_offset").flatMap({ UInt64($0) })
     else { return nil }
     self.offset = offset
-    var (replicas, staleCount) = ([ConnectedReplica](), 0)
+    var replicas: [ConnectedReplica] = []
     info.forEachInfoLine { name, value in
-      guard let replica = ConnectedReplica(name: name, value: value) else { return }
-      staleCount += replicas.appendSuperseding(replica)
+      if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }
     }
-    (self.replicas, self.staleCount) = (replicas, staleCount)
+    self.replicas = replicas
   }
 }
