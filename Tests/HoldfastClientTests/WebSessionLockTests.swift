@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import HoldfastClientCodable
+import RedisLab
 import TestSupport
 import Testing
 
@@ -44,6 +45,29 @@ import Testing
       let isSaved = (try? await late.run {}) != nil
       #expect(isSaved != locks && browser.log.all.count == (locks ? 0 : 1))
       #expect(try await browser.storedText() == #"{"cart":\#(locks ? 2 : 1),"theme":1}"#)
+    }
+  }
+
+  @Test func aLockedSaveSucceedsAfterTwoLostReplies() async throws {
+    try await withClient { _, daemon in
+      let relay = try Relay(to: .unix(daemon.socketPath))
+      defer { relay.stop() }
+      var configuration = HoldfastClient.Configuration()
+      try configuration.setURL("redis://\(relay.endpoint)")
+      let client = HoldfastClient(configuration)
+      var browser = try await visitor(client, locks: true)
+      let cuts = Lines()
+      relay.beforeCut = {
+        cuts.add("cut")
+        if cuts.all.count == 1 { relay.mode = .cutReply(containing: "SESSION.SET") }
+      }
+      relay.mode = .cutReply(containing: "SESSION.SET")
+      await #expect(throws: Never.self) {
+        try await browser.request { try await $0.setValue(1, forKey: "cart") }
+      }
+      #expect(cuts.all.count == 2)
+      #expect(try await browser.storedText() == #"{"cart":1}"#)
+      await client.close()
     }
   }
 }
