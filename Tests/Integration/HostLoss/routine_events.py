@@ -187,17 +187,22 @@ def stall_both_replicas(stage: Stage) -> None:
 
 
 def fill_disk(stage: Stage) -> None:
-    filler = stage.lab.directory_of(stage.master) / "filler"
+    master = stage.master
+    filler = stage.lab.directory_of(master) / "filler"
     try:
         filler.write_bytes(bytes(SMALL_DISK_BYTES))
     except OSError as error:
         if error.errno != errno.ENOSPC:
             raise
     try:
-        stage.master.wait_for_info("aof_last_write_status:err")
+        # Once it has been replaced, the node aborts on the first replicated write.
+        poll("a failed write", lambda: not master.is_running or b"aof_last_write_status:err" in master.ask("INFO"))
         stage.hold(FULL_DISK_SECONDS)
     finally:
         filler.unlink()
+    # A cluster's nodes can name a master that crashed right after its demotion until it returns.
+    if stage.lab.setup.is_cluster and not master.is_running:
+        stage.lab.launch(master)
 
 
 EVENTS = {
