@@ -284,7 +284,7 @@ public struct NodeIdentity: Hashable, Sendable {
   public var replicaCount: Int
   /// For a master, its replicas, including those that are still synchronizing.
   package var replicas: [ConnectedReplica] = []
-  /// For a master, the ``StaleReplicaConnections`` that it lists besides those replicas.
+  /// For a master, the ``StaleReplicaConnections`` that `replicas` omits.
   package var staleReplicaConnections: [ConnectedReplica] = []
   /// For a master, the offset of the first byte that it can still send in a partial resync.
   package var backlogOffset: UInt64 = 0
