@@ -22,7 +22,7 @@ struct NodeWorker: Sendable {
       handshake: NodeIdentity.handshake,
       onLost: { [inbox, address] in inbox.post(.nodeClosed(address)) })
     var restart = RestartCheck(runID: knownRunID)
-    var staleConnections = StaleReplicaConnections()
+    var staleReplicaConnections = StaleReplicaConnections()
     let mayFailOver = configuration.fastFailover != .never
     for await _ in requests {
       do throws(ConnectionError) {
@@ -33,7 +33,7 @@ struct NodeWorker: Sendable {
         var identity = try await restart.complete(
           try NodeIdentity(replies: replies), on: &connection,
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
-        staleConnections.separate(in: &identity)
+        staleReplicaConnections.separate(in: &identity)
         if mayFailOver { identity.readDiskCheck(replies.last) }
         inbox.post(.nodeProbed(address, identity))
         await connection.reauthenticate()

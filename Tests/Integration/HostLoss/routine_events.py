@@ -200,7 +200,7 @@ def fill_disk(stage: Stage) -> None:
         stage.hold(FULL_DISK_SECONDS)
     finally:
         filler.unlink()
-    # A cluster's nodes can name a master that crashed right after its demotion until it returns.
+    # Until this node returns, some of a cluster's nodes can still name it as the master.
     if stage.lab.setup.is_cluster and not master.is_running:
         stage.lab.launch(master)
 

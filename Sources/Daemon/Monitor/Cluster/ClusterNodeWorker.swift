@@ -15,7 +15,7 @@ struct ClusterNodeWorker {
   private let inbox: Inbox
   private var connection: KeptConnection
   private var restart = RestartCheck(runID: nil)
-  private var staleConnections = StaleReplicaConnections()
+  private var staleReplicaConnections = StaleReplicaConnections()
   private var strayKeys = StrayKeyCheck()
   /// How the node's redirects name other nodes, and when that was determined.
   private var endpointType: (value: ClusterNodeTable.EndpointType, at: Int64)?
@@ -82,7 +82,7 @@ struct ClusterNodeWorker {
     lastNode = (reply.identity.runID, reply.nodeID)
     reply.identity = try await restart.complete(
       reply.identity, on: &connection, timeoutMilliseconds: timeoutMilliseconds)
-    staleConnections.separate(in: &reply.identity)
+    staleReplicaConnections.separate(in: &reply.identity)
     if let table = reply.topology?.table {
       let type = try await findEndpointType(table)
       reply.topology?.table.useEndpoints(type, from: address, peer: connection.peerIPAddress)
