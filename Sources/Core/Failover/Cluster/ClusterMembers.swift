@@ -13,6 +13,8 @@ struct ClusterMember {
   private(set) var allowsFailover = true
   /// The highest epoch ever seen on its line. Reports up to this epoch may be outdated.
   private(set) var highestEpoch: UInt64 = 0
+  /// The epoch in its own last report; nil if there was none.
+  var ownEpoch: UInt64?
   /// The process that confirmed this role itself; nil if only other nodes have reported it.
   var verifiedRunID: String?
   /// The node that replaced it in a failover. Its claim is void until it has noticed.
@@ -62,6 +64,16 @@ struct ClusterMember {
   /// Whether a probe's answer agrees with this record, so that no topology query is needed.
   func isConfirmed(by identity: NodeIdentity) -> Bool {
     identity.isMaster == isMaster && (!isMaster || identity.runID == verifiedRunID)
+  }
+
+  /// Whether its own topology shows that it has taken over another node's slots at the same epoch.
+  /// A rival in the same failover would appear there as a third node's replica.
+  fileprivate func reportsReplacing(_ former: Self, _ probes: ClusterProbes) -> Bool {
+    guard epoch == former.epoch, ownEpoch == epoch, former.slots.subtracting(slots).isEmpty,
+      let table = address.flatMap(probes.topologyReply)?.topology?.table,
+      let line = table.nodes.first(where: { $0.id == former.id })
+    else { return false }
+    return line.isMaster ? line.slots.isEmpty : line.masterID == id
   }
 }
 
@@ -123,7 +135,7 @@ struct ClusterMembers {
       if node.isMyself, member.address == origin {
         member.adopt(node)
         (member.verifiedRunID, member.isClusterDown) = (reply.identity.runID, topology.isDown)
-        member.migrationTargets = node.migrationTargets
+        (member.ownEpoch, member.migrationTargets) = (node.epoch, node.migrationTargets)
         member.isAlone = topology.table.nodes.count == 1
         // `cluster-preferred-endpoint-type` or the announced name has changed.
         if let name = node.hostname, [origin.host, node.address?.host].contains(name) {
@@ -137,6 +149,7 @@ struct ClusterMembers {
     assignUnclaimedSlots(as: topology.table)
     forgetUnlisted(in: topology.table, probes, now: now)
     ids = members.keys.sorted()
+    voidOutdatedClaims(probes)
   }
 
   private static func merge(
@@ -155,6 +168,21 @@ struct ClusterMembers {
     let isNewerClaim = !node.slots.isEmpty && node.epoch > member.highestEpoch
     let ownsNothing = member.slots.isEmpty || member.deposedBy != nil
     if isNewerClaim || isUnreachable && ownsNothing && !node.isMaster { member.adopt(node) }
+  }
+
+  /// At equal epochs, a master's own claim beats a secondhand one for its unreachable predecessor.
+  ///
+  /// A demoted master sends its successor's epoch. If it then crashes, a node may have recorded
+  /// that epoch but not the new role, and rejects the successor's claim (`cluster.c`,
+  /// `clusterProcessPacket`).
+  private mutating func voidOutdatedClaims(_ probes: ClusterProbes) {
+    let owners = all.filter(\.ownsSlots)
+    for former in owners where former.ownEpoch != former.epoch {
+      guard probes.failure(of: former) != nil,
+        let successor = owners.first(where: { $0.reportsReplacing(former, probes) })
+      else { continue }
+      depose(former.id, by: successor.id)
+    }
   }
 
   /// Follows the table for slots that no member claims. The source of a migration names the target

@@ -128,9 +128,10 @@ struct ShardTable {
     for member in members.all where !isMaster(member.id) {
       guard let slots = owned[member.id] else { continue }
       let index = shards.firstIndex { shard in
-        guard let shard, member.epoch > shard.epoch, !shard.slots.intersection(slots).isEmpty
-        else { return false }
-        return member.masterID == shard.masterID || owned[shard.masterID] == nil
+        guard let shard, !shard.slots.intersection(slots).isEmpty else { return false }
+        if members[shard.masterID]?.deposedBy == member.id { return true }
+        return member.epoch > shard.epoch
+          && (member.masterID == shard.masterID || owned[shard.masterID] == nil)
       }
       guard let index, let former = shards[index]?.masterID else { continue }
       if members[former]?.slots.isEmpty == false { members.depose(former, by: member.id) }
