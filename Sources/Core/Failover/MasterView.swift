@@ -32,8 +32,8 @@ public struct MasterView: Sendable, Equatable {
   package var roster: ReplicaRoster?
   /// The same for a cluster's shard.
   var shardReplicas: ShardReplicas?
-  /// The master's ``StaleReplicaConnections``, for which no write waits.
-  package var staleReplicaConnections: [ConnectedReplica] = []
+  /// No write waits for these connections.
+  package var staleReplicaConnections = StaleReplicaConnections()
   /// How many promotable replicas were up and replicating when last checked; nil if unknown.
   package var availableReplicaCount: Int?
   /// When a majority of the voters that named this master was asked, in milliseconds of the

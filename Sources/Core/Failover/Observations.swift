@@ -284,8 +284,6 @@ public struct NodeIdentity: Hashable, Sendable {
   public var replicaCount: Int
   /// For a master, its replicas, including those that are still synchronizing.
   package var replicas: [ConnectedReplica] = []
-  /// For a master, the ``StaleReplicaConnections`` that `replicas` omits.
-  package var staleReplicaConnections: [ConnectedReplica] = []
   /// For a master, the offset of the first byte that it can still send in a partial resync.
   package var backlogOffset: UInt64 = 0
   /// For a master, whether `min-replicas-to-write` is set.
@@ -297,6 +295,8 @@ public struct NodeIdentity: Hashable, Sendable {
   package var isLinkLongDown = false
   /// Its uptime when the probe's connection was opened, in milliseconds.
   package var uptimeMilliseconds: Int64 = 0
+  /// A lower bound on its start, in milliseconds of this host's monotonic clock.
+  package private(set) var startedAfterMilliseconds = Int64.min
   /// For a master that replaced another process at the same address, the data it started with.
   package var startupData: StartupData?
   /// Whether it rejects writes with `MISCONF`. Checked only if fast failover is enabled.
@@ -332,6 +332,12 @@ public struct NodeIdentity: Hashable, Sendable {
     self.isLinkedToMaster = isLinkedToMaster
     self.replicaCount = replicaCount
     self.maintenance = maintenance
+  }
+
+  /// Dates the start, given when this host dialed the probe's connection. Redis subtracts
+  /// whole seconds, so the uptime can be up to a second too low.
+  package mutating func dateStart(dialedAt: Int64) {
+    startedAfterMilliseconds = dialedAt - uptimeMilliseconds - 1000
   }
 
   /// Whether the role is master.

@@ -22,7 +22,6 @@ struct NodeWorker: Sendable {
       handshake: NodeIdentity.handshake,
       onLost: { [inbox, address] in inbox.post(.nodeClosed(address)) })
     var restart = RestartCheck(runID: knownRunID)
-    var staleReplicaConnections = StaleReplicaConnections()
     let mayFailOver = configuration.fastFailover != .never
     for await _ in requests {
       do throws(ConnectionError) {
@@ -31,9 +30,9 @@ struct NodeWorker: Sendable {
             + (mayFailOver ? [NodeIdentity.diskCheck] : []),
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
         var identity = try await restart.complete(
-          try NodeIdentity(replies: replies), on: &connection,
+          try NodeIdentity(replies: replies, dialedAt: connection.dialedMilliseconds),
+          on: &connection,
           timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
-        staleReplicaConnections.separate(in: &identity)
         if mayFailOver { identity.readDiskCheck(replies.last) }
         inbox.post(.nodeProbed(address, identity))
         await connection.reauthenticate()

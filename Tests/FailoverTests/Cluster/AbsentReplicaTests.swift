@@ -42,6 +42,19 @@ struct AbsentReplicaTests {
     #expect(try isAwaited(after: 100, hasHolder: false))
   }
 
+  @Test func leavesWhileTheMasterListsAnotherReplicaTwice() throws {
+    disconnect(answering: .timedOut)
+    let line = ConnectedReplica(address: cluster.address(holder), offset: 10)
+    host.outside = { [cluster, failure = host.outside] probe, address in
+      guard address == cluster.address(0),
+        case .answered(_, var reply)? = cluster.answer(probe, at: address)
+      else { return failure(probe, address) }
+      (reply.identity.replicas, reply.identity.replicaCount) = ([line, line], 2)
+      return .answered(address, reply)
+    }
+    #expect(try !isAwaited(after: 800))
+  }
+
   @Test func staysWithoutAMajorityOfTheMasters() throws {
     disconnect(answering: .timedOut)
     for master in [1, 2] { cluster.nodes[master].hostFailure = .timedOut }

@@ -162,6 +162,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
         yield "barred sibling", Case(slow_replicas.barred_sibling, sick["slow replica"].setup)
     else:
         yield "shared address", Case(shared_address, plain)
+        yield "shared address, late", Case(partial(shared_address, joins_late=True), plain)
         sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
         for name, lossy in ("leader", slow_replicas.lossy_leader), ("voter", slow_replicas.lossy_voter):
             yield f"lossy {name}", Case(lossy, replace(sick["slow replica"].setup, uses_acls=True))
@@ -234,6 +235,7 @@ QUICK = (
     "cluster: lost replica",
     "sentinel: returned replica",
     "sentinel: shared address",
+    "sentinel: shared address, late",
     "cluster: lost master, TLS and ACLs",
     "sentinel: lost master and lowest sentinel",
     "sentinel: control, lost master without durability",

@@ -34,6 +34,7 @@ def returned_replica(lab: HostLab, settings: list[str]) -> Symptoms:
     for direction in f"ip saddr {returning.host} tcp sport", f"ip daddr {returning.host} tcp dport":
         lab.network.drop_packets(100, f"{direction} {port}")
     returning.kill()
+    poll("the time of a reboot", lambda: max(_lags(master)) >= SILENT_SECONDS)
     lab.launch(returning)
     poll("both connections", lambda: len(master.ask("ROLE")[2]) == len(lab.shards[0]))
     wait_for_writes(apps, CALM_SECONDS)
@@ -43,21 +44,34 @@ def returned_replica(lab: HostLab, settings: list[str]) -> Symptoms:
     return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=0, since=began)
 
 
-def shared_address(lab: HostLab, settings: list[str]) -> Symptoms:
-    """A replica that announces a frozen replica's address does not confirm writes in its place."""
+def _announce(master: Server, replica: Server, host: str) -> None:
+    replica.configure({"replica-announce-ip": host})
+    replica.ask("CLIENT", "KILL", "TYPE", "master")
+    poll("the announced address", lambda: [each[0].decode() for each in master.ask("ROLE")[2]] == [host] * 2)
+
+
+def shared_address(lab: HostLab, settings: list[str], joins_late: bool = False) -> Symptoms:
+    """A replica that announces a frozen replica's address does not confirm writes in its place.
+
+    If it joins after the freeze, the master's listing is the same as after a power cut.
+    """
     master, known, other = lab.shards[0]
-    other.configure({"replica-announce-ip": known.host})
-    other.ask("CLIENT", "KILL", "TYPE", "master")
-    poll("one address", lambda: [each[0].decode() for each in master.ask("ROLE")[2]] == [known.host] * 2)
+    _announce(master, other, known.host)
     for sentinel in lab.seeds:
         sentinel.ask("SENTINEL", "RESET", MASTER_NAME)
     poll("sentinels that know each other and one replica", lambda: all(
         [len(sentinel.ask("SENTINEL", kind, MASTER_NAME)) for kind in ("SENTINELS", "REPLICAS")] == [2, 1]
         for sentinel in lab.seeds))
+    if joins_late:
+        other.ask("REPLICAOF", "127.0.0.1", 1)
+        poll("one connection", lambda: len(_lags(master)) == 1)
     # The short wait ends the write that must fail.
     app, = start_apps(lab, [*settings, "failover.waitMilliseconds=2000"])
     app.stop_writing()
     with frozen(known.process):
+        if joins_late:
+            other.ask("REPLICAOF", master.host, master.port)
+            poll("two connections", lambda: len(_lags(master)) == 2)
         poll("a silent replica", lambda: _lags(master)[0] >= SILENT_SECONDS)
         if app.write_once().is_acknowledged:
             return {UNPROMOTABLE: "while the known replica is frozen"}

@@ -59,7 +59,8 @@ struct ShardPublisher {
     (masterID, served, sinceMilliseconds, impossibleSince) = (nil, nil, nil, nil)
     (view.isFormerMasterResponsive, restartWatch) = (false, ShardRestartWatch())
     (view.address, view.runID, view.replicaCount) = (nil, nil, 0)
-    (view.shardReplicas, view.availableReplicaCount, view.staleReplicaConnections) = (nil, nil, [])
+    (view.shardReplicas, view.availableReplicaCount) = (nil, nil)
+    view.staleReplicaConnections = StaleReplicaConnections()
     view.state = .waiting(reason: reason)
   }
 
@@ -105,7 +106,9 @@ struct ShardPublisher {
       of: master, followers, probes, absentReplicas, slow: input.avoidedReplicas(of: master),
       crowdedHost: input.crowdedHost)
     view.shardReplicas = replicas
-    view.staleReplicaConnections = probes.identity(of: master)?.staleReplicaConnections ?? []
+    view.staleReplicaConnections = StaleReplicaConnections(of: probes.identity(of: master)) {
+      address in followers.first { $0.address == address }.flatMap(probes.identity)
+    }
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)
       settledOffset.observe(identity.offset, at: input.now)

@@ -6,9 +6,8 @@ package struct ConnectedReplica: Hashable, Sendable {
   package var address: NodeAddress
   /// The replication offset that it has acknowledged; nil during a full synchronization.
   package var offset: UInt64?
-  /// Whether the replica is not online, or has a `lag` of at least two seconds. A running replica
-  /// acknowledges every second.
-  private(set) var isSilent = false
+  /// The time since its last acknowledgement; 0 unless it is online.
+  private var lagSeconds: UInt32 = 0
 
   package init(address: NodeAddress, offset: UInt64?) {
     (self.address, self.offset) = (address, offset)
@@ -29,11 +28,18 @@ package struct ConnectedReplica: Hashable, Sendable {
     }
     self.address = address
     offset = field("state=") == "online" ? UInt64(field("offset=")) ?? 0 : nil
-    isSilent = offset == nil || Int(field("lag=")) ?? 0 >= 2
+    lagSeconds = UInt32(field("lag=")) ?? 0
   }
+
+  /// An upper bound on the time of its last acknowledgement, in milliseconds. Redis subtracts whole
+  /// seconds, so the lag can be up to a second too high.
+  func acknowledgedBefore(listedAt now: Int64) -> Int64 { now - (Int64(lagSeconds) - 1) * 1000 }
 
   /// False until it has loaded its snapshot. While it loads, it is online with offset 0.
   var hasAcknowledged: Bool { hasReached(1) }
+
+  /// Whether it keeps acknowledging. A running replica does so every second.
+  package var isLive: Bool { hasAcknowledged && lagSeconds < 2 }
 
   /// Whether it is replicating and has acknowledged this offset.
   func hasReached(_ target: UInt64) -> Bool { offset.map { $0 >= target } ?? false }

@@ -1,52 +1,59 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Finds the connections that a master still lists although their replica has reconnected.
+/// Recognizes the connections that a master still lists although their replica has restarted.
 ///
-/// After a power cut on a replica's host, the master lists the old connection before the new one,
-/// for up to `repl-timeout`. In one listing, a stalled replica that shares its address with another
-/// looks the same. A silent connection is therefore stale only if it has acknowledged nothing since
-/// a new one appeared, and no two live replicas were seen at that address.
-package struct StaleReplicaConnections: Sendable {
-  private var previous: [ConnectedReplica] = []
-  /// The connections that have acknowledged nothing since a new one appeared at their address.
-  private var suspects: [ConnectedReplica] = []
-  /// The addresses that several live replicas have used, for as long as the master lists them.
-  private var shared: Set<NodeAddress> = []
+/// After a power cut on a replica's host, the master lists the old connection next to the new one,
+/// for up to `repl-timeout`. A stalled replica looks the same in that listing if another replica
+/// announces its address. A connection is therefore stale only if the process that answers at its
+/// address started after the connection's last acknowledgement.
+package struct StaleReplicaConnections: Sendable, Equatable {
+  private struct Replica: Equatable {
+    let address: NodeAddress
+    let startedAfterMilliseconds: Int64
+    /// Whether it replicates directly from this master.
+    let isLinked: Bool
+  }
+
+  private var replicas: [Replica] = []
 
   package init() {}
 
-  /// Moves the stale connections of a node's latest probe out of its `replicas`.
-  package mutating func separate(in identity: inout NodeIdentity) {
-    let listed = identity.replicas
-    let older = listed.indices.filter(listed.hasSuccessor).map { listed[$0] }
-    suspects = older.filter { isSuspect($0, in: listed) }
-    shared.formIntersection(listed.map(\.address))
-    shared.formUnion(older.filter { !$0.isSilent && !suspects.contains($0) }.map(\.address))
-    previous = listed
-    let stale = suspects.filter { $0.isSilent && !shared.contains($0.address) }
-    (identity.replicas, identity.staleReplicaConnections) = (listed.omitting(stale: stale), stale)
-    identity.replicaCount -= stale.count { $0.offset != nil }
+  /// - Parameter probed: The latest reply of the node at one of the master's repeated addresses.
+  package init(of master: NodeIdentity?, probed: (NodeAddress) -> NodeIdentity?) {
+    guard let master else { return }
+    replicas = master.repeatedReplicaAddresses.compactMap { address in
+      guard let node = probed(address) else { return nil }
+      let hasOtherSource =
+        node.replicationID != master.replicationID
+        || master.replicas.contains { $0.address == node.master }
+      return Replica(
+        address: address, startedAfterMilliseconds: node.startedAfterMilliseconds,
+        isLinked: node.isLinkedToMaster && !hasOtherSource)
+    }
   }
 
-  private func isSuspect(_ older: ConnectedReplica, in listed: [ConnectedReplica]) -> Bool {
-    let before = previous.count { $0.address == older.address }
-    let hasNewConnection = before > 0 && before < listed.count { $0.address == older.address }
-    // A dead connection goes online with offset 0 if its snapshot fits in the socket buffer.
-    return hasNewConnection
-      || suspects.contains { $0.address == older.address && $0.offset ?? 0 == older.offset ?? 0 }
+  /// Removes the stale connections from a listing that the master has sent by `now`.
+  package func removed(from listed: [ConnectedReplica], at now: Int64) -> [ConnectedReplica] {
+    replicas.reduce(listed) { listed, replica in
+      let kept = listed.filter {
+        $0.address != replica.address
+          || $0.acknowledgedBefore(listedAt: now) > replica.startedAfterMilliseconds
+      }
+      // Until the replica has a link, acknowledgements under its address come from another one.
+      let isShared =
+        !replica.isLinked && kept.contains { $0.address == replica.address && $0.hasAcknowledged }
+      return isShared ? listed : kept
+    }
   }
 }
 
-extension [ConnectedReplica] {
-  /// A master's listing without these stale connections. It keeps a connection that has
-  /// acknowledged since the probe, and the newest one at each address.
-  package func omitting(stale: [ConnectedReplica]) -> Self {
-    guard !stale.isEmpty else { return self }
-    return indices.filter { !(stale.contains(self[$0]) && hasSuccessor($0)) }.map { self[$0] }
-  }
-
-  /// Whether a newer connection has the same address. A master lists the oldest one first.
-  fileprivate func hasSuccessor(_ index: Int) -> Bool {
-    self[(index + 1)...].contains { $0.address == self[index].address }
+extension NodeIdentity {
+  /// For a master, the addresses under which it lists several connections.
+  var repeatedReplicaAddresses: [NodeAddress] {
+    var counts: [NodeAddress: Int] = [:]
+    return replicas.map(\.address).filter { address in
+      counts[address, default: 0] += 1
+      return counts[address] == 2
+    }
   }
 }

@@ -15,7 +15,6 @@ struct ClusterNodeWorker {
   private let inbox: Inbox
   private var connection: KeptConnection
   private var restart = RestartCheck(runID: nil)
-  private var staleReplicaConnections = StaleReplicaConnections()
   private var strayKeys = StrayKeyCheck()
   /// How the node's redirects name other nodes, and when that was determined.
   private var endpointType: (value: ClusterNodeTable.EndpointType, at: Int64)?
@@ -82,7 +81,6 @@ struct ClusterNodeWorker {
     lastNode = (reply.identity.runID, reply.nodeID)
     reply.identity = try await restart.complete(
       reply.identity, on: &connection, timeoutMilliseconds: timeoutMilliseconds)
-    staleReplicaConnections.separate(in: &reply.identity)
     if let table = reply.topology?.table {
       let type = try await findEndpointType(table)
       reply.topology?.table.useEndpoints(type, from: address, peer: connection.peerIPAddress)
@@ -116,7 +114,8 @@ struct ClusterNodeWorker {
     for case .error(let message) in replies.prefix(probe.withTopology ? 3 : 1) {
       throw .classify(message)
     }
-    var identity = try NodeIdentity(replies: [replies[0], replies[clusterCount + 1]])
+    var identity = try NodeIdentity(
+      replies: [replies[0], replies[clusterCount + 1]], dialedAt: connection.dialedMilliseconds)
     if checksDisk { identity.readDiskCheck(replies.popLast()) }
     var nodeID = hasMyID ? try readID(replies[clusterCount]) : nil
     var topology: ClusterReply.Topology?

@@ -18,6 +18,7 @@ struct KeptConnection {
     /// Nil until the server has answered the handshake without an error.
     var handshakeReplies: [RESPValue]?
     let use: Use
+    let dialedMilliseconds: Int64
   }
 
   /// Shared with the close callback, and with the task that waits for a reply.
@@ -55,6 +56,9 @@ struct KeptConnection {
   var isOpen: Bool { current != nil || overdue != nil }
 
   var peerIPAddress: String? { current?.connection.channel.remoteAddress?.ipAddress }
+
+  /// When the open connection was dialed, on the monotonic clock. Its handshake came later.
+  var dialedMilliseconds: Int64? { current?.dialedMilliseconds }
 
   /// The kernel's estimate for the open connection.
   var roundTripMilliseconds: Int64? {
@@ -109,11 +113,11 @@ struct KeptConnection {
   }
 
   private mutating func dial() async throws(ConnectionError) -> Open {
-    let use = Use()
+    let (use, now) = (Use(), TopologyMonitor.nowMilliseconds)
     let connection = try await dialer.open(onClose: { [onLost] in
       if use.isIdle.load(ordering: .relaxed) { onLost() }
     })
-    return Open(connection: connection, dialer: dialer, use: use)
+    return Open(connection: connection, dialer: dialer, use: use, dialedMilliseconds: now)
   }
 
   /// Sends commands and returns their replies. A timeout leaves the connection open, and the late

@@ -169,7 +169,9 @@ extension NodeIdentity {
   }
 
   /// Parses the replies to `handshake` and `commands`.
-  init(replies: [RESPValue]) throws(ConnectionError) {
+  ///
+  /// - Parameter dialedAt: When their connection was dialed. Without it, the start stays unknown.
+  init(replies: [RESPValue], dialedAt: Int64? = nil) throws(ConnectionError) {
     for reply in replies.prefix(2) {
       if case .error(let message) = reply { throw .classify(message) }
     }
@@ -187,8 +189,11 @@ extension NodeIdentity {
       secondReplicationID: info.infoField("master_replid2") ?? "",
       secondOffset: info.infoField("second_repl_offset").flatMap { Int64($0) } ?? -1)
     if isMaster { readMaster(info) } else { readReplica(info) }
-    let uptime = replies[0].infoField("uptime_in_seconds").flatMap { UInt32($0) } ?? 0
-    uptimeMilliseconds = Int64(uptime) * 1000
+    // The uptime is negative if the node's clock was set back.
+    if let uptime = replies[0].infoField("uptime_in_seconds").flatMap({ UInt32($0) }) {
+      uptimeMilliseconds = Int64(uptime) * 1000
+      if let dialedAt { dateStart(dialedAt: dialedAt) }
+    }
     if replies.count > 2 { maintenance = Self.maintenance(replies[2]) }
   }
 

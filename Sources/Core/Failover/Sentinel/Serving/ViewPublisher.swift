@@ -68,7 +68,9 @@ struct ViewPublisher {
     next.roster?.markLost(input.lostReplicas)
     next.roster?.slow = input.avoidedReplicas
     next.roster?.detached = input.detachedReplicas
-    next.staleReplicaConnections = input.generation?.lastIdentity.staleReplicaConnections ?? []
+    next.staleReplicaConnections = StaleReplicaConnections(of: input.generation?.lastIdentity) {
+      input.nodes[$0]?.identity
+    }
     if let roster = next.roster, let master = input.generation?.lastIdentity {
       next.availableReplicaCount = min(roster.availableCount, master.replicaCount)
     }

@@ -23,9 +23,9 @@ struct Barrier {
       return max(count, progress.replicas.count { $0.offset ?? 0 >= max(1, offset) })
     }
 
-    func omitting(stale: [ConnectedReplica]) -> Self {
+    func omitting(_ stale: StaleReplicaConnections, at now: Int64) -> Self {
       var answer = self
-      answer.progress = progress.map { ($0.offset, $0.replicas.omitting(stale: stale)) }
+      answer.progress = progress.map { ($0.offset, stale.removed(from: $0.replicas, at: now)) }
       return answer
     }
   }

@@ -212,7 +212,7 @@ struct HeldReplies {
   mutating func answered(
     _ reply: UnsafeRawBufferPointer, _ view: MasterView, at now: Int64
   ) -> Bool {
-    let answer = barrier.answered(reply, at: now)?.omitting(stale: view.staleReplicaConnections)
+    let answer = barrier.answered(reply, at: now)?.omitting(view.staleReplicaConnections, at: now)
     conditions.isUnresponsive = false
     if let (offset, replicas) = answer?.progress {
       lag.observe(offset: offset, replicas, view, at: now)
