@@ -166,6 +166,13 @@ struct DoctorTests {
       }
     ),
     ("priority-zero", .advice, { $0.nodes[1].settings["replica-priority"] = "0" }),
+    (
+      "replica-address-shared", .warning,
+      {
+        let line = "ip=10.0.0.2,port=6379,state=online,offset=9,lag=1"
+        ($0.nodes[0].info["slave0"], $0.nodes[0].info["slave1"]) = (line, line)
+      }
+    ),
     ("replica-link-down", .warning, { $0.nodes[1].info["master_link_status"] = "down" }),
     ("replica-writable", .warning, { $0.nodes[1].settings["replica-read-only"] = "no" }),
     ("repoint-off", .advice, { $0.repointsReplicas = false }),

@@ -5,7 +5,8 @@ import Failover
 extension Doctor {
   static let replicationChecks: [Check] = [
     reach, masters, replicaHosts, masterPasswords, saving, drift, versions, replicaCount,
-    priorities, replicaLinks, minReplicas, persistence, masterHost, backlog, clocks, mode,
+    replicaAddresses, priorities, replicaLinks, minReplicas, persistence, masterHost, backlog,
+    clocks, mode,
   ]
 
   /// The checks that also apply to all nodes of a cluster, and to each of its shards.
@@ -188,6 +189,22 @@ extension Doctor {
           .warning, "replicas-too-few", deployment, "there is only one replica",
           "After a failover, no replica is left until the old master returns. Run two replicas.")
     ]
+  }
+
+  /// Only live connections count, because a master can still list a restarted replica's old one.
+  private static let replicaAddresses: Check = { facts in
+    guard facts.masterName != nil, let master = facts.master else { return [] }
+    let listed = master.info.compactMap {
+      ConnectedReplica(name: ArraySlice($0.key.utf8), value: ArraySlice($0.value.utf8))
+    }
+    let byAddress = Dictionary(grouping: listed.filter(\.isLive), by: \.address.description)
+    return byAddress.filter { $0.value.count > 1 }.keys.sorted().map {
+      Finding(
+        .warning, "replica-address-shared", $0, "several replicas announce this address",
+        "Their confirmations are indistinguishable, so writes can stall or be lost in a failover. "
+          + "Give each replica its own replica-announce-ip or replica-announce-port, and restart the "
+          + "ones that you change.")
+    }
   }
 
   private static let priorities: Check = { facts in

@@ -87,6 +87,12 @@ def replica_at_master(deployment):
     deployment.replicas[0].host, deployment.replicas[0].port = deployment.master.host, 6380
 
 
+def copied_address(deployment):
+    first, second = deployment.replicas
+    second.ask("CONFIG", "SET", "replica-announce-ip", first.host)
+    second.ask("CLIENT", "KILL", "TYPE", "master")
+
+
 def no_replica(deployment):
     del deployment.nodes[1:]
     deployment.master.set("min-replicas-to-write", 0)
@@ -295,6 +301,7 @@ FAULTS = (
           lambda d: everywhere(d.sentinels, "sentinel down-after-milliseconds", f"{NAME} 30000")),
     Fault("no replica", ("replicas-too-few",), "Run two", no_replica),
     Fault("a replica on the master's host", ("replica-with-master",), "another host", replica_at_master),
+    Fault("a copied replica-announce-ip", ("replica-address-shared",), "replica-announce-ip", after=copied_address),
     Fault("replicas that may not be promoted", ("priority-zero",), "replica-priority 100",
           lambda d: everywhere(d.replicas, "replica-priority", 0)),
     Fault("no masterauth on the master", ("masterauth-missing",), "CONFIG SET masterauth",
