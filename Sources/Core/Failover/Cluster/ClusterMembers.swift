@@ -67,7 +67,6 @@ struct ClusterMember {
   }
 
   /// Whether its own topology shows that it has taken over another node's slots at the same epoch.
-  /// A rival in the same failover would appear there as a third node's replica.
   fileprivate func reportsReplacing(_ former: Self, _ probes: ClusterProbes) -> Bool {
     guard epoch == former.epoch, ownEpoch == epoch, former.slots.subtracting(slots).isEmpty,
       let table = address.flatMap(probes.topologyReply)?.topology?.table,
@@ -170,15 +169,17 @@ struct ClusterMembers {
     if isNewerClaim || isUnreachable && ownsNothing && !node.isMaster { member.adopt(node) }
   }
 
-  /// At equal epochs, a master's own claim beats a secondhand one for its unreachable predecessor.
+  /// At equal epochs, a master's own claim beats a secondhand one for its dead predecessor.
   ///
   /// A demoted master sends its successor's epoch. If it then crashes, a node may have recorded
   /// that epoch but not the new role, and rejects the successor's claim (`cluster.c`,
-  /// `clusterProcessPacket`).
+  /// `clusterProcessPacket`). A node that only this host cannot reach keeps its claim, because it
+  /// may be a live rival of a `CLUSTER FAILOVER TAKEOVER`.
   private mutating func voidOutdatedClaims(_ probes: ClusterProbes) {
     let owners = all.filter(\.ownsSlots)
     for former in owners where former.ownEpoch != former.epoch {
-      guard probes.failure(of: former) != nil,
+      let isRefusing = probes.result(at: former.address) == .failed(.refused)
+      guard isRefusing || former.isFailed && probes.failure(of: former) != nil,
         let successor = owners.first(where: { $0.reportsReplacing(former, probes) })
       else { continue }
       depose(former.id, by: successor.id)
