@@ -39,7 +39,7 @@ struct StaleReplicaConnectionsTests {
     var random = SeededGenerator(seed: seed)
     func time(in range: ClosedRange<Int64>) -> Int64 { .random(in: range, using: &random) }
     for _ in 0..<500 {
-      // Each server rounds down to the seconds of its own clock.
+      // Each server rounds its clock down to whole seconds.
       let (masterClock, replicaClock) = (time(in: 0...999), time(in: 0...999))
       let cutAt = time(in: 0...999)
       let startedAt = cutAt + time(in: 0...8000)

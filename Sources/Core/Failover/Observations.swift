@@ -334,8 +334,8 @@ public struct NodeIdentity: Hashable, Sendable {
     self.maintenance = maintenance
   }
 
-  /// Dates the start, given when this host dialed the probe's connection. Redis subtracts
-  /// whole seconds, so the uptime can be up to a second too low.
+  /// Derives the earliest start from the uptime and the time at which the connection was dialed.
+  /// Redis subtracts whole seconds, so the uptime can be up to a second too low.
   package mutating func dateStart(dialedAt: Int64) {
     startedAfterMilliseconds = dialedAt - uptimeMilliseconds - 1000
   }

@@ -31,8 +31,12 @@ struct CrowdedHostTests {
       host.outside = { $1 == address ? .failed(address, .timedOut) : nil }
     case .linkJustDown, .linkLongDown:
       host.outside = { probe, asked in
-        guard asked == address, case .answered(_, var reply)? = cluster.answer(probe, at: asked)
-        else { return nil }
+        guard case .answered(_, var reply)? = cluster.answer(probe, at: asked) else { return nil }
+        // The master also lists an older connection that died during a full synchronization.
+        if asked == cluster.address(2) {
+          reply.identity.replicas = [nil, 4].map { ConnectedReplica(address: address, offset: $0) }
+        }
+        guard asked == address else { return .answered(asked, reply) }
         reply.identity.isLinkedToMaster = false
         reply.identity.isLinkLongDown = trouble == .linkLongDown
         return .answered(asked, reply)

@@ -5,7 +5,9 @@ import Testing
 
 /// The rule: if a forced election fails, no replica that is known to lag can win the next one.
 struct ElectionRivalTests {
-  enum Link: CaseIterable { case replicating, loading, synchronizing, absent }
+  enum Link: CaseIterable {
+    case replicating, loading, synchronizing, absent, absentBesideAStaleConnection
+  }
 
   private let addresses = (0..<3).map { NodeAddress(host: "a\($0)", port: 7000) }
 
@@ -18,7 +20,9 @@ struct ElectionRivalTests {
       secondReplicationID: "former")
     let acknowledged: [Link: UInt64] = [.replicating: 90, .loading: 0]
     master.replicas = [ConnectedReplica(address: addresses[1], offset: 90)]
-    if link != .absent {
+    if link == .absentBesideAStaleConnection {
+      master.replicas.insert(ConnectedReplica(address: addresses[1], offset: 20), at: 0)
+    } else if link != .absent {
       master.replicas.append(ConnectedReplica(address: addresses[2], offset: acknowledged[link]))
     }
     master.replicaCount = master.replicas.count { $0.offset != nil }

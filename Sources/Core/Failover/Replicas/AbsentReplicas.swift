@@ -36,7 +36,7 @@ struct AbsentReplicas {
     (states, needsVotes) = ([:], false)
     // A master that does not answer may be replaced meanwhile, so earlier votes no longer count.
     guard let identity = probes.identity(of: master),
-      identity.replicaCount - identity.repeatedReplicaAddresses.count < followers.count
+      identity.distinctReplicaCount < followers.count
     else { return }
     for replica in followers where !replica.isMaster {
       if identity.replicas.contains(where: { $0.address == replica.address && $0.offset != nil }) {

@@ -85,9 +85,10 @@ struct ShardReplicas: Sendable, Equatable {
     guard let node = probes.identity(of: replica), let source = probes.identity(of: master) else {
       return false
     }
+    // A master lists a replica's newest connection last.
     return node.isLinkLongDown
       || ![source.replicationID, source.secondReplicationID].contains(node.replicationID)
-      || source.replicas.contains { $0.address == replica.address && !$0.hasAcknowledged }
+      || source.replicas.last { $0.address == replica.address }?.hasAcknowledged == false
   }
 
   /// How many replicas could be elected now, if they are connected to the master.

@@ -48,6 +48,9 @@ package struct StaleReplicaConnections: Sendable, Equatable {
 }
 
 extension NodeIdentity {
+  /// For a master, the number of online replicas without a second connection of the same one.
+  var distinctReplicaCount: Int { replicaCount - repeatedReplicaAddresses.count }
+
   /// For a master, the addresses under which it lists several connections.
   var repeatedReplicaAddresses: [NodeAddress] {
     var counts: [NodeAddress: Int] = [:]

@@ -64,7 +64,7 @@ enum CandidateSelection {
     let rivals = promotable.filter { histories.contains($0.node.replicationID) }
     // Writes do not wait for a replica that is slow, or still catching up after a resync.
     let wereAllReplicating =
-      master.replicaCount >= rivals.count && master.replicas.allSatisfy(\.hasAcknowledged)
+      master.distinctReplicaCount >= rivals.count && master.replicas.allSatisfy(\.hasAcknowledged)
     let required = wereAllReplicating ? master.offset : bestOffset
     return rivals.first { $0.node.offset < (avoided.contains($0.address) ? bestOffset : required) }?
       .address
