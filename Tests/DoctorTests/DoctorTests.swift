@@ -16,6 +16,14 @@ struct DoctorTests {
     #expect(!Doctor.examine(facts).contains { $0.code == "replicas-too-few" })
   }
 
+  @Test func aRestartedReplicasOldConnectionIsNotASharedAddress() {
+    var facts = DeploymentFacts.healthy
+    for (name, lag) in [("slave0", 20), ("slave1", 0)] {
+      facts.nodes[0].info[name] = "ip=10.0.0.2,port=6379,state=online,offset=9,lag=\(lag)"
+    }
+    #expect(Doctor.examine(facts).isEmpty)
+  }
+
   @Test func aHealthyDeploymentHasNoFindings() {
     #expect(Doctor.examine(DeploymentFacts.healthy).isEmpty)
   }

@@ -202,8 +202,8 @@ extension Doctor {
       Finding(
         .warning, "replica-address-shared", $0, "several replicas announce this address",
         "Their confirmations are indistinguishable, so writes can stall or be lost in a failover. "
-          + "Give each replica its own replica-announce-ip or replica-announce-port, and restart the "
-          + "ones that you change.")
+          + "Check replica-announce-ip and replica-announce-port in every replica's configuration "
+          + "file, and restart each replica whose file you correct.")
     }
   }
 
