@@ -17,6 +17,7 @@ class Guarantees:
     wait_seconds: float
     retries_slow_scripts: bool
     closes_subscribers: bool = True
+    is_cluster: bool = False
 
     @classmethod
     def of(cls, connection: resp.Connection) -> Self:
@@ -25,7 +26,8 @@ class Guarantees:
         values = {row[b"key"].decode(): row[b"value"] for row in rows}
         return cls(values["durability.mode"] == b"replicated" and values["durability.exactlyOnce"] == b"true",
                    int(values["failover.waitMilliseconds"]) / 1000, values["failover.slowReads"] != b"fail",
-                   values.get("failover.onLostSubscription") != b"restore")
+                   values.get("failover.onLostSubscription") != b"restore",
+                   values.get("cluster.addresses", b"[]") != b"[]")
 
     def must_resend(self, action: str, waited: float) -> bool:
         """Whether a write that took no effect must be sent again, instead of failing after this many seconds."""

@@ -109,7 +109,11 @@ def _check_locks(history: list[Request], held: set[str]) -> Iterator[tuple[str, 
 
 def _check_messages(history: list[Request], subscriber: Subscriber,
                     guarantees: Guarantees) -> Iterator[tuple[str, Request]]:
-    """A message without a definite outcome may arrive late or never, but not twice."""
+    """A message without a definite outcome may arrive late or never, but not twice.
+
+    While a shard is unavailable, PUBLISH uses another master, and a cluster does not order two masters' messages.
+    """
+    may_change_master = guarantees.is_cluster and not subscriber.is_sharded
     requests = {request.item: request for request in history}
     arrived: set[int] = set()
     highest = 0
@@ -117,7 +121,8 @@ def _check_messages(history: list[Request], subscriber: Subscriber,
         request = requests[number]
         if number in arrived or not _may_have_run(request):
             yield DUPLICATED, request
-        elif request.is_acknowledged and number < highest:
+        elif (request.is_acknowledged and number < highest
+              and not (may_change_master and _was_warned(subscriber, request))):
             yield REORDERED, request
         arrived.add(number)
         highest = max(highest, number)
