@@ -79,14 +79,15 @@ class OracleTests(unittest.TestCase):
         self.expect(client, subscribers_with(1, 2, 2, 3), oracle.DUPLICATED)
         self.expect(client, subscribers_with(1, 3, 4), oracle.DUPLICATED)
 
-    def test_only_a_gap_on_a_cluster_excuses_a_late_message(self) -> None:
+    def test_only_a_gap_on_a_cluster_excuses_a_late_or_repeated_message(self) -> None:
         client = client_with("publish", *(("publish", number, 1) for number in (1, 2, 3)))
-        for is_cluster, is_sharded, gap in itertools.product((False, True), (False, True), (None, Gap(2.5, 2.5))):
-            subscriber, = subscribers_with(1, 3, 2, gap=gap)
-            subscriber.is_sharded = is_sharded
+        cases = ((1, 3, 2), oracle.REORDERED), ((1, 2, 2, 3), oracle.DUPLICATED)
+        for (numbers, anomaly), is_cluster, gap_at in itertools.product(cases, (False, True), (0.5, 2.5)):
+            subscriber, = subscribers_with(gap=Gap(gap_at, gap_at))
+            subscriber.deliveries = [Delivery(number, at) for at, number in enumerate(numbers, 1)]
             found = oracle.anomalies(client, [subscriber], replace(STAMPED, is_cluster=is_cluster))
-            self.assertEqual([each.name for each in found],
-                             [] if is_cluster and gap and not is_sharded else [oracle.REORDERED])
+            is_excused = is_cluster and gap_at == 2.5
+            self.assertEqual([each.name for each in found], [] if is_excused else [anomaly])
 
     def test_a_missed_message_is_allowed_only_during_a_reported_gap(self) -> None:
         client = client_with("publish", *(("publish", number, 1) for number in (1, 2, 3)))

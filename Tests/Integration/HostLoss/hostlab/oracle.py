@@ -111,20 +111,23 @@ def _check_messages(history: list[Request], subscriber: Subscriber,
                     guarantees: Guarantees) -> Iterator[tuple[str, Request]]:
     """A message without a definite outcome may arrive late or never, but not twice.
 
-    While a shard is unavailable, PUBLISH uses another master, and a cluster does not order two masters' messages.
+    Around a gap on a cluster, publishers and subscribers change their master while the cluster bus still has older
+    messages. One of those can arrive after a later one, or again at the subscriber's new master.
     """
-    may_change_master = guarantees.is_cluster and not subscriber.is_sharded
     requests = {request.item: request for request in history}
-    arrived: set[int] = set()
+    arrived: dict[int, float] = {}
     highest = 0
-    for number, _ in subscriber.deliveries:
+    for number, at in subscriber.deliveries:
         request = requests[number]
-        if number in arrived or not _may_have_run(request):
+        if not _may_have_run(request):
             yield DUPLICATED, request
+        elif number in arrived:
+            if not (guarantees.is_cluster and any(arrived[number] <= gap.began <= at for gap in subscriber.gaps)):
+                yield DUPLICATED, request
         elif (request.is_acknowledged and number < highest
-              and not (may_change_master and _was_warned(subscriber, request))):
+              and not (guarantees.is_cluster and _was_warned(subscriber, request))):
             yield REORDERED, request
-        arrived.add(number)
+        arrived[number] = at
         highest = max(highest, number)
     if subscriber.wants_notices or guarantees.closes_subscribers:
         yield from ((MISSED, request) for request in history

@@ -29,7 +29,6 @@ class Gap:
 class Subscriber:
     def __init__(self, address: str, command: str, channel: str, wants_notices: bool) -> None:
         self.wants_notices = wants_notices
-        self.is_sharded = command == "SSUBSCRIBE"
         self.deliveries: list[Delivery] = []
         self.gaps = [Gap(-math.inf)]
         self._address = address
