@@ -33,6 +33,7 @@ struct NameTests {
         let election = Held(Duration.zero)
         let history = try await Load.on(daemon) { load in
           try host.set([:])
+          try await Self.pauseUntilReplicated(lab)
           // The replica was never connected to, and its name never needed.
           let killed = ContinuousClock.now
           await lab.initialMaster.kill()
@@ -45,7 +46,8 @@ struct NameTests {
           try await lab.nodes[1].query(["CLIENT", "KILL", "TYPE", "normal"])
           try await load.waitForProgress()
         }
-        #expect(history.errors == [] && history.wrongReads.isEmpty)
+        #expect(history.errors == [])
+        #expect(history.wrongReads.map { "\($0.write.key): \($0.reply)" } == [])
         #expect(history.errorCounts.keys.allSatisfy { $0.contains("UNCERTAIN") })
         // On a busy machine Sentinel may need a second attempt: its part of it is not ours.
         #expect(history.longestWait < .seconds(8) + election.value)
@@ -99,6 +101,15 @@ struct NameTests {
       }
       return status["state"]?.text == "serving"
         && replicas.contains { $0.hasPrefix("redis-b.test:") }
+    }
+  }
+
+  /// Writes are asynchronous, so a crash under load could otherwise lose an acknowledged one.
+  private static func pauseUntilReplicated(_ lab: Topology) async throws {
+    try await lab.initialMaster.pauseClients(milliseconds: 60_000, writesOnly: true)
+    try await eventually("a replica that has caught up", every: 5) {
+      let written = try await lab.initialMaster.info("replication")["master_repl_offset"]
+      return try await lab.nodes[1].info("replication")["slave_repl_offset"] == written
     }
   }
 

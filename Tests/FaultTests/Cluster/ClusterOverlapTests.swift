@@ -60,6 +60,7 @@ struct ClusterOverlapTests {
           try await source.replica.info("commandstats")["cmdstat_wait"] != nil
         }
       }
+      try await rig.cluster.waitUntilRolesAreStable()
       // A node that is importing a slot does not learn of its owner's failover.
       for slot in slots {
         try await target.query(["CLUSTER", "SETSLOT", "\(slot)", "NODE", owner])
