@@ -82,7 +82,7 @@ class OracleTests(unittest.TestCase):
     def test_only_a_gap_on_a_cluster_excuses_a_late_or_repeated_message(self) -> None:
         client = client_with("publish", *(("publish", number, 1) for number in (1, 2, 3)))
         cases = ((1, 3, 2), oracle.REORDERED), ((1, 2, 2, 3), oracle.DUPLICATED)
-        for (numbers, anomaly), is_cluster, gap_at in itertools.product(cases, (False, True), (0.5, 2.5)):
+        for (numbers, anomaly), is_cluster, gap_at in itertools.product(cases, (False, True), (0.5, 2.5, 60)):
             subscriber, = subscribers_with(gap=Gap(gap_at, gap_at))
             subscriber.deliveries = [Delivery(number, at) for at, number in enumerate(numbers, 1)]
             found = oracle.anomalies(client, [subscriber], replace(STAMPED, is_cluster=is_cluster))

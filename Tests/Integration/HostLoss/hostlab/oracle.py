@@ -109,7 +109,7 @@ def _check_locks(history: list[Request], held: set[str]) -> Iterator[tuple[str, 
 
 def _check_messages(history: list[Request], subscriber: Subscriber,
                     guarantees: Guarantees) -> Iterator[tuple[str, Request]]:
-    """A message without a definite outcome may arrive late or never, but not twice.
+    """Checks that messages arrive once and in order. One without a definite outcome may arrive late or never.
 
     Around a gap on a cluster, publishers and subscribers change their master while the cluster bus still has older
     messages. One of those can arrive after a later one, or again at the subscriber's new master.
