@@ -323,9 +323,11 @@ struct SessionTests {
           locked,
           "TTL", "600000",
         ])
-      try await eventually("the holder holds it") {
-        try await first.call("SESSION.LOCK", locked).errorWord == "LOCKBUSY"
+      // Polling with `SESSION.LOCK` could take the lock before the holder does.
+      try await eventually("the holder's lock") {
+        try await lab.initialMaster.query(["KEYS", "*lock*"]).elements?.isEmpty == false
       }
+      #expect(try await first.call("SESSION.LOCK", locked).errorWord == "LOCKBUSY")
       let served = Collected<Int>()
       let waiters = Task {
         try await withThrowingTaskGroup(of: Void.self) { group in
