@@ -316,17 +316,16 @@ struct SessionTests {
       let reply = try await first.call("SESSION.DESTROY", id)
       #expect(reply.elements?.last?.text == "confirmed")
       let locked = try await first.create("y")
+      let folder = try TestDirectory()
       let holder = try ChildProcess.start(
         "/usr/bin/env",
         arguments: [
           "env", "redis-cli", "-s", daemon.socketPath, "-r", "2", "-i", "600", "SESSION.LOCK",
           locked,
           "TTL", "600000",
-        ])
+        ], logFile: "\(folder.path)/grant")
       // Polling with `SESSION.LOCK` could take the lock before the holder does.
-      try await eventually("the holder's lock") {
-        try await lab.initialMaster.query(["KEYS", "*lock*"]).elements?.isEmpty == false
-      }
+      try await eventually("the holder's lock") { !folder.read("grant").isEmpty }
       #expect(try await first.call("SESSION.LOCK", locked).errorWord == "LOCKBUSY")
       let served = Collected<Int>()
       let waiters = Task {
