@@ -197,8 +197,7 @@ extension Doctor {
     let listed = master.info.compactMap {
       ConnectedReplica(name: ArraySlice($0.key.utf8), value: ArraySlice($0.value.utf8))
     }
-    let byAddress = Dictionary(grouping: listed.filter(\.isLive), by: \.address.description)
-    return byAddress.filter { $0.value.count > 1 }.keys.sorted().map {
+    return listed.filter(\.isLive).repeatedAddresses.map(\.description).sorted().map {
       Finding(
         .warning, "replica-address-shared", $0, "several replicas announce this address",
         "Their confirmations are indistinguishable, so writes can stall or be lost in a failover. "

@@ -21,7 +21,7 @@ package struct StaleReplicaConnections: Sendable, Equatable {
   /// - Parameter probed: The latest reply of the node at one of the master's repeated addresses.
   package init(of master: NodeIdentity?, probed: (NodeAddress) -> NodeIdentity?) {
     guard let master else { return }
-    replicas = master.repeatedReplicaAddresses.compactMap { address in
+    replicas = master.replicas.repeatedAddresses.compactMap { address in
       guard let node = probed(address) else { return nil }
       let hasOtherSource =
         node.replicationID != master.replicationID
@@ -49,12 +49,14 @@ package struct StaleReplicaConnections: Sendable, Equatable {
 
 extension NodeIdentity {
   /// For a master, the number of online replicas without a second connection of the same one.
-  var distinctReplicaCount: Int { replicaCount - repeatedReplicaAddresses.count }
+  var distinctReplicaCount: Int { replicaCount - replicas.repeatedAddresses.count }
+}
 
-  /// For a master, the addresses under which it lists several connections.
-  var repeatedReplicaAddresses: [NodeAddress] {
+extension [ConnectedReplica] {
+  /// The addresses that several of these connections have.
+  package var repeatedAddresses: [NodeAddress] {
     var counts: [NodeAddress: Int] = [:]
-    return replicas.map(\.address).filter { address in
+    return map(\.address).filter { address in
       counts[address, default: 0] += 1
       return counts[address] == 2
     }

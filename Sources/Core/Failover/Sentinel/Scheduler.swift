@@ -66,7 +66,7 @@ struct Scheduler {
     let unlisted = input.sentinels.own.flatMap { $0.unlistedReplicas(of: input.generation) }
     return Set(involved.compactMap { $0 } + replicas + unlisted + input.unansweringReplicas)
       .union(input.detachedReplicas.keys)
-      .union(input.generation?.lastIdentity.repeatedReplicaAddresses ?? [])
+      .union(input.generation?.lastIdentity.replicas.repeatedAddresses ?? [])
   }
 
   func probeInterval(_ address: NodeAddress, _ input: TrackerInput) -> Int64 {
