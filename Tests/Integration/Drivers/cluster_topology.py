@@ -17,11 +17,25 @@ SLOTS = [range(SLOT_COUNT * n // SHARD_COUNT, SLOT_COUNT * (n + 1) // SHARD_COUN
 # How long each stage of a slot migration lasts. Waiting for the apps instead would deadlock, because Redis rejects
 # some multi-key commands until the migration ends.
 MIGRATION_STAGE_SECONDS = 1.0
+SET_SLOT_ATTEMPTS = 5
 
 
 def ask(port: int, *command: object) -> Any:
     with topology.connect((HOST, port), timeout=30.0) as connection:
         return connection.call(*command)
+
+
+def set_slot(port: int, slot: int, state: str, node_id: str) -> None:
+    """Retries if Valkey gives up waiting for a stalled replica. Any other error may be the daemon's fault."""
+    for _ in range(SET_SLOT_ATTEMPTS):
+        with topology.connect((HOST, port), timeout=30.0) as connection:
+            (reply,) = connection.pipeline([("CLUSTER", "SETSLOT", slot, state, node_id)])
+        if reply == b"OK":
+            return
+        print(f"   SETSLOT {slot} {state} on port {port}: {reply}", flush=True)
+        if not str(reply).startswith("NOREPLICAS"):
+            break
+    raise RuntimeError(f"port {port} rejected SETSLOT {slot} {state}: {reply}")
 
 
 @dataclass
@@ -211,8 +225,8 @@ class ClusterTopology(topology.Topology):
             return
         source_id, target_id = self.node_ids[source.master], self.node_ids[target.master]
         for slot in slots:
-            ask(target.master, "CLUSTER", "SETSLOT", slot, "IMPORTING", source_id)
-            ask(source.master, "CLUSTER", "SETSLOT", slot, "MIGRATING", target_id)
+            set_slot(target.master, slot, "IMPORTING", source_id)
+            set_slot(source.master, slot, "MIGRATING", target_id)
         time.sleep(MIGRATION_STAGE_SECONDS)
         login = topology.logins.get((HOST, target.master))
         options = ("AUTH2", *login) if login else ()
@@ -221,10 +235,13 @@ class ClusterTopology(topology.Topology):
             while keys := ask(source.master, "CLUSTER", "GETKEYSINSLOT", slot, 100):
                 ask(source.master, "MIGRATE", HOST, target.master, "", 0, 20_000, *options, "KEYS", *keys)
         time.sleep(MIGRATION_STAGE_SECONDS)
+        # The source silently deletes any remaining keys when it learns of the new owner.
+        if left := [slot for slot in slots if ask(source.master, "CLUSTER", "COUNTKEYSINSLOT", slot)]:
+            raise RuntimeError(f"port {source.master} has new keys in the migrating slots {left}")
         # The target comes first. Otherwise the two nodes would redirect to each other.
         for shard in (target, source, *(each for each in self.shards if each not in (target, source))):
             for slot in slots:
-                ask(shard.master, "CLUSTER", "SETSLOT", slot, "NODE", target_id)
+                set_slot(shard.master, slot, "NODE", target_id)
         source.slots -= slots
         target.slots |= slots
         self.wait_until_redundant()
