@@ -94,6 +94,18 @@ import Testing
     #expect(isRequested == (recorded < 900))
   }
 
+  /// Sentinel reads no offset from a master, so the old record keeps its rank.
+  @Test func aReplicaThatRestartedAsAMasterPreventsTheFailover() {
+    let restarted = NodeIdentity(role: "master", runID: "restarted", replicationID: "new")
+    let isRequested = Self.isFailoverRequested(offsets: (1, 1500), firstReplica: .says(restarted)) {
+      _ in
+      var records = Self.records((1000, 900))
+      records[0].flags = .disconnected
+      return records
+    }
+    #expect(!isRequested)
+  }
+
   /// Any sentinel may be the one that a host asks.
   @Test(arguments: 1...3) func theRecordsOfEverySentinelCount(outdated: Int) {
     let isRequested = Self.isFailoverRequested(offsets: (1500, 1200)) { number in

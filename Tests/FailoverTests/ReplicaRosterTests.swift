@@ -143,8 +143,30 @@ import Testing
     #expect(isExempt { _ in })
     #expect(!isExempt { $0.priority = 10 })
     #expect(!isExempt { $0.offset = 10 })
-    #expect(!isExempt { $0.role = "master" })
+    #expect(!isExempt { ($0.role, $0.secondOffset) = ("master", 2) }, "it was promoted")
     #expect(!isExempt { $0.isLinkedToMaster = true })
+  }
+
+  @Test func writesSkipAReplicaThatRestartedAsAMasterOnlyIfItWouldLose() {
+    func isExempt(
+      priorities: (holder: Int, restarted: Int) = (100, 100), recordedOffset: UInt64 = 3,
+      _ change: (inout NodeIdentity) -> Void = { _ in }
+    ) -> Bool {
+      var node = NodeIdentity(role: "master", runID: "restarted", offset: 4)
+      change(&node)
+      let records = [
+        ReplicaRecord(address: b, priority: priorities.holder, offset: 3),
+        ReplicaRecord(address: c, priority: priorities.restarted, offset: recordedOffset),
+      ]
+      return inSync(driver(records, awaiting: node), [b: 10])?.missing == []
+    }
+    #expect(isExempt())
+    #expect(isExempt(priorities: (200, 200)))
+    #expect(!isExempt { $0.secondOffset = 5 }, "it was promoted")
+    #expect(!isExempt { $0.backlogOffset = 5 }, "its offset grows")
+    #expect(!isExempt(priorities: (100, 10)))
+    #expect(!isExempt(recordedOffset: 10))
+    #expect(!isExempt { $0.offset = 10 })
   }
 
   @Test func writesSkipAChainedReplicaOnlyIfItCannotBePromotedWithoutThem() {

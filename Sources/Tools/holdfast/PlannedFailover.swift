@@ -235,8 +235,7 @@ struct PlannedFailover {
         let isTransient = isLagging || "\(error)".contains(SwitchoverChecks.transientSuffix)
         guard isTransient, HostClock.uptimeMilliseconds < end else { throw error }
       }
-      progress?.step =
-        "Waiting up to \(Self.settleSecondsMax) s for the previous master to become a replica"
+      progress?.step = "Waiting up to \(Self.settleSecondsMax) s for the replicas to be ready"
       progress?.refresh()
       sleep(1)
       // The earlier checks are outdated, and the previous master may be in a full resync.

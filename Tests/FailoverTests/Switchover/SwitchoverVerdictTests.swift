@@ -67,6 +67,9 @@ import Testing
     }
     row("no no no no") { $0.replicas[replica]?.identity.isLinkedToMaster = false }
     row("no no no no") {
+      $0.replicas[replica]?.identity = NodeIdentity(role: "master", runID: "restarted")
+    }
+    row("no no no no") {
       $0.replicas[replica]?.identity.master = sibling
       $0.master.identity.replicas = [ConnectedReplica(address: sibling, offset: 100)]
     }

@@ -14,6 +14,7 @@ import host_faults
 import slow_replicas
 import switchovers
 import traffic_peaks
+import unsaved_role
 from guarded_events import GUARDED_EVENTS, LOST_MAJORITY
 from host_checks import SPLIT_BRAIN, false_alarms, lost_master, lost_replica, partial_partition, partition
 from hostlab.lab import HostLab, Setup
@@ -163,6 +164,8 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     else:
         yield "shared address", Case(shared_address, plain)
         yield "shared address, late", Case(partial(shared_address, joins_late=True), plain)
+        yield "replica restarts as a master", Case(unsaved_role.from_append_only_file, sick["slow replica"].setup)
+        yield "replica restarts as a master, snapshot", Case(unsaved_role.from_snapshot, plain)
         sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
         for name, lossy in ("leader", slow_replicas.lossy_leader), ("voter", slow_replicas.lossy_voter):
             yield f"lossy {name}", Case(lossy, replace(sick["slow replica"].setup, uses_acls=True))
@@ -217,6 +220,8 @@ QUICK = (
     "cluster: partition, asynchronous",
     "cluster: partition",
     "sentinel: lossy leader",
+    "sentinel: replica restarts as a master",
+    "sentinel: replica restarts as a master, snapshot",
     "cluster: slow replica",
     "sentinel: slow replica",
     "cluster: handover, spread",

@@ -44,6 +44,27 @@ import Testing
     #expect(losses(in: simulation, crashAt: Self.whileLoadingMilliseconds) != [])
   }
 
+  /// Sentinel lists the restarted node as replicating until it corrects the role.
+  @Test func aReplicaThatRestartsAsAMasterCostsNoWriteAndNoLongPause() async {
+    func simulation(seed: UInt64) -> ScenarioSimulation {
+      let simulation = ScenarioSimulation(Scenario(.replicaRestart, mode: .sentinel, seed: seed))
+      for node in simulation.target(of: .replicaRestart, inRound: 0).nodes {
+        simulation.deployment.servers.nodes[node].isRoleUnsaved = true
+      }
+      return simulation
+    }
+    // Loading, serving as a master, noticed by Sentinel, and being corrected.
+    let times: [Int64] = [9500, 300, 8100, 8600, 12_000, 17_000, 21_000, 26_000]
+    for seed in TestRun.seeds(1...(TestRun.isFull ? UInt64(times.count) : 1), exploring: 40) {
+      await Task.yield()
+      let undisturbed = simulation(seed: seed)
+      undisturbed.runRounds()
+      #expect(undisturbed.problems + undisturbed.run.findings.map(\.text) == [], "seed \(seed)")
+      let time = times[Int((seed &- 1) % UInt64(times.count))]
+      #expect(losses(in: simulation(seed: seed), crashAt: time) == [], "seed \(seed)")
+    }
+  }
+
   private func losses(in simulation: ScenarioSimulation, crashAt time: Int64) -> [String] {
     // The second host has one of the first shard's replicas.
     (simulation.firstHost, simulation.crashDelayMilliseconds) = (1, time)

@@ -33,6 +33,8 @@ final class ModelNode {
   var isDiskFull = false
   /// For controls: the servers promote it whatever it lacks, and the daemon cannot know that.
   var isFavored = false
+  /// Whether its file lacks `replicaof`, so that its next start makes it a master.
+  var isRoleUnsaved = false
   private var history: String
   private var formerHistory = ""
   private var formerEnd = -1
@@ -185,5 +187,7 @@ final class ModelNode {
     lives += 1
     server.runID = "run-\(port)-\(lives)"
     server.scripts = []
+    if isRoleUnsaved { become(nil, false) }
+    isRoleUnsaved = false
   }
 }

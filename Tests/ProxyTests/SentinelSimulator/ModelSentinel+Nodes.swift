@@ -41,7 +41,8 @@ extension ModelSentinel {
       return
     }
     let (isMaster, follows, offset) = (node.isMaster, node.master, node.offset)
-    beliefs[node.port]?.isLinked = !isMaster && node.isInSync
+    // A master reports no link, so its record keeps the last one.
+    if !isMaster { beliefs[node.port]?.isLinked = node.isInSync }
     if node.port == master { readMasterInfo(of: node) }
     beliefs[node.port]?.runID = node.server.runID
     arrive { self.informed(node.port, isMaster, follows, offset) }

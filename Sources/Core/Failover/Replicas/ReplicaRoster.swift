@@ -9,6 +9,7 @@
 /// With in-sync durability, a replica is left out in these cases:
 /// - It has crashed, and the sentinels have lost their connections to it.
 /// - It is loading or joining, and reports that its link is down.
+/// - It has restarted as a master, and has no replication history.
 /// - It replicates through another replica, and so cannot get ahead of that one.
 /// - It is frozen or unreachable, according to the servers' timeout or host loss detection.
 /// - It is slow, and a replica that is not has the write.
@@ -77,7 +78,7 @@ package struct ReplicaRoster: Sendable, Equatable {
   /// After a planned failover, the previous master is not a replica yet.
   var isFormerMasterJoining: Bool
   var evidence: Evidence
-  /// The replicas that have reported a broken or indirect link to this host.
+  /// The replicas that have reported a missing, broken or indirect link to this host.
   var detached: [NodeAddress: Rank] = [:]
   /// The nodes that are slow or stalled, if they are avoided.
   var slow: Set<NodeAddress> = []

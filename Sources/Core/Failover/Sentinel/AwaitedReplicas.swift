@@ -11,16 +11,26 @@ extension TrackerInput {
     return ReplicaSelection(self).eligible + joining.map(\.address)
   }
 
-  /// The replicas that report no direct link to the master. They are probed until they have one.
-  /// During a failover, such a report may precede the replica's promotion, so the result is empty.
+  /// The replicas that report no direct link to the master, including those that have restarted as
+  /// masters. They are probed until they have one. During a failover, such a report may precede the
+  /// replica's promotion, so the result is empty.
   var detachedReplicas: [NodeAddress: ReplicaRoster.Rank] {
-    guard view.isServing, failover == nil, promotion == nil, nodes.hasReplica else { return [:] }
+    guard view.isServing, failover == nil, promotion == nil, nodes.mayHaveDetachedReplica else {
+      return [:]
+    }
     return awaitedReplicas.reduce(into: [:]) { ranks, replica in
       guard let identity = nodes[replica]?.identity,
-        identity.isDetachedReplica || isChained(identity, at: replica)
+        identity.isDetachedReplica || identity.isStandalone || isChained(identity, at: replica)
       else { return }
-      ranks[replica] = ReplicaRoster.Rank(priority: identity.priority, offset: identity.offset)
+      ranks[replica] = ReplicaRoster.Rank(
+        priority: priority(of: identity, at: replica), offset: identity.offset)
     }
+  }
+
+  /// A master reports no priority, so Sentinel keeps the priority that it last read.
+  private func priority(of node: NodeIdentity, at address: NodeAddress) -> Int {
+    guard node.isMaster else { return node.priority }
+    return ReplicaLists(self).ofMaster?.first { $0.address == address }?.priority ?? node.priority
   }
 
   private func isChained(_ replica: NodeIdentity, at address: NodeAddress) -> Bool {

@@ -195,7 +195,7 @@ package struct SwitchoverFacts: Sendable {
       return problem
     }
     // A guard always makes these checks, because its settings may differ from the daemons'.
-    guard areWritesReplicated || purpose == .nodeStop, !node.identity.isMaster else { return nil }
+    guard areWritesReplicated || purpose == .nodeStop else { return nil }
     return SwitchoverChecks.linkProblem(
       of: replica, linkStatus: node.identity.isLinkedToMaster ? "up" : "down")
       ?? SwitchoverChecks.chainProblem(

@@ -24,6 +24,12 @@ extension NodeIdentity {
     return !master.replicas.isEmpty && master.replicas.allSatisfy { others.contains($0.address) }
   }
 
+  /// Whether this is a master that takes no part in replication, as after a start without
+  /// `replicaof`. It has no second history, so it was not promoted. It has no backlog, so its
+  /// offset barely advances. A master that has loaded a snapshot can have both (`server.c`,
+  /// `loadDataFromDisk`), and Sentinel's own messages could then put it ahead of the replicas.
+  var isStandalone: Bool { isMaster && secondOffset < 0 && backlogOffset == 0 }
+
   /// Whether this node has a different replication history. A promoted replica keeps the old one as
   /// its second id (`replication.c`, `shiftReplicationId`).
   func isUnrelated(to old: NodeIdentity) -> Bool {

@@ -139,7 +139,8 @@ struct FailoverConditions {
       guard let identity = input.nodes.identity(of: replica, since: since) else {
         return "replica \(replica) is unreachable"
       }
-      guard !identity.isMaster else { continue }
+      // Sentinel ranks a replica that has restarted as a master by its old record.
+      if identity.isMaster { return "replica \(replica) is running as a master" }
       offsets[replica] = identity.replicationID == master.replicationID ? identity.offset : 0
     }
     if offsets.values.max() ?? 0 < master.offset { return "all replicas are missing writes" }

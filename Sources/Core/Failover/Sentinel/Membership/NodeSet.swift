@@ -49,7 +49,9 @@ struct NodeSet {
 
   var isAnySilent: Bool { records.values.contains { $0.silentSince != nil } }
 
-  var hasReplica: Bool { records.values.contains { $0.identity?.isMaster == false } }
+  var mayHaveDetachedReplica: Bool {
+    records.values.contains { $0.identity.map { !$0.isMaster || $0.isStandalone } ?? false }
+  }
 
   func result(of address: NodeAddress) -> NodeRecord.Result { records[address]?.result ?? .unknown }
 
