@@ -93,6 +93,7 @@ def _switchovers(plain: Setup) -> Iterator[tuple[str, Case]]:
             partial(switchovers.spread, is_on=False), setup, control_symptom=switchovers.NOT_MOVED)
         return
     yield "busy stream", Case(switchovers.busy_stream, setup)
+    yield "saved role", Case(unsaved_role.after_switchover, plain)
     yield "late ping", Case(switchovers.late_ping, setup)
     yield "no stamps", Case(switchovers.busy_stream, setup, ("--no-exactly-once",))
     yield "asynchronous", Case(switchovers.busy_stream, setup, NO_DURABILITY)

@@ -51,3 +51,11 @@ def from_snapshot(lab: HostLab, settings: list[str]) -> Symptoms:
     restarted.ask("REPLICAOF", master.host, master.port)
     poll("a successful write", lambda: app.write_once().is_acknowledged)
     return {}
+
+
+def after_switchover(lab: HostLab, settings: list[str]) -> Symptoms:
+    """A script may restart the old master as soon as `holdfast switchover` exits."""
+    start_apps(lab, settings)
+    expect(lab.start_switchover().wait(60) == 0, "the switchover failed")
+    expect("\nreplicaof " in Path(lab.conf_of(lab.first_master)).read_text(), "the old master's role is not saved")
+    return {}

@@ -210,10 +210,11 @@ extension SentinelHandover {
   /// Holdfast notice a failover. Sentinel skips both steps for a node that already follows the new
   /// master.
   private func completeDemotion() async throws {
+    // An operator's script may restart the node as soon as the switchover is reported.
+    _ = try? await master.ask([["CONFIG", "REWRITE"]])
     try await Task.sleep(for: Self.drainTime)
     _ = try? await master.ask([
-      ["CONFIG", "REWRITE"], ["CLIENT", "KILL", "TYPE", "normal"],
-      ["CLIENT", "KILL", "TYPE", "pubsub"],
+      ["CLIENT", "KILL", "TYPE", "normal"], ["CLIENT", "KILL", "TYPE", "pubsub"],
     ])
   }
 }
