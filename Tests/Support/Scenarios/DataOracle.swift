@@ -129,8 +129,18 @@ extension ScenarioRun {
 
   /// An event may lose nothing, whatever the settings are, so that a control shows its loss.
   func mustSurvive(_ write: AppExchange) -> Bool {
-    write.succeeded
-      && (scenario.event != nil || !mayBeLost(write, with: scenario.settings.durability))
+    write.succeeded && (scenario.event != nil || !mayBeLost(write, with: durability(of: write)))
+  }
+
+  /// With a fixed set of replicas, a login's reply is delivered unconfirmed after the timeout
+  /// ("Replies that carry data" in guides/durability.md).
+  private func durability(of write: AppExchange) -> Scenario.Settings.Durability {
+    let settings = scenario.settings
+    let isUnconfirmed =
+      write.kind == .login && write.waited >= settings.durabilityTimeoutMilliseconds
+      && [.allReplicas, .oneReplica].contains(settings.durability)
+      && situation(of: write).has(\.impairsReplica)
+    return isUnconfirmed ? .async : settings.durability
   }
 
   private func mayBeLost(_ write: AppExchange, with durability: Scenario.Settings.Durability)

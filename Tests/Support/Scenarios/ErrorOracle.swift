@@ -33,7 +33,13 @@ extension ScenarioRun {
   private func isAllowed(_ exchange: AppExchange, _ situation: Situation) -> Bool {
     guard let error = exchange.error else { return true }
     let isRoutine = scenario.hasPauseLimit || scenario.isRoutine && !hasTimedOut(exchange)
-    if isRoutine, !Self.routineErrors.contains(error.code) { return false }
+    // A read cannot be retried after a later script of its pipeline, if that may have run.
+    let precedesUncertainScript =
+      exchange.kind == .read && error.code == "NOMASTER" && !scenario.hasPauseLimit
+      && laterCommands(exchange).contains { $0.kind.isScript && $0.effect == .unknown }
+    if isRoutine, !precedesUncertainScript, !Self.routineErrors.contains(error.code) {
+      return false
+    }
     let settings = scenario.settings
     let isDisturbed = !situation.isCalm
     let lacksReplica = isDisturbed || !situation.hasReplica
