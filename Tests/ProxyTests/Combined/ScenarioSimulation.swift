@@ -15,6 +15,8 @@ final class ScenarioSimulation {
   private static let slowPauseMilliseconds: Int64 = 1000
   /// The pause of the apps that only add volume to an event.
   private static let eventPauseMilliseconds: Int64 = 200
+  /// Only a link that is reopened without its backoff of at least 20 ms exceeds this.
+  private static let connectsPerSecondMax = 75
 
   private(set) var run: ScenarioRun
   /// What went wrong outside of the oracles.
@@ -45,12 +47,26 @@ final class ScenarioSimulation {
       scenario.mode == .cluster
       ? SimulatedShards(scenario, revealsHosts: revealsHosts, configure)
       : SimulatedSentinels(scenario, configure)
+    watchForReconnectLoops()
     isSending = false
     advance(within: 5000) { deployment.isSettled && !rig.worker.awaitsMaster }
     advance(within: 300) { false }
     isSending = true
     connections = run.traffic.apps.map { _ in rig.connect() }
     nextSend = connections.indices.map { rig.now + Int64($0) * 7 }
+  }
+
+  private func watchForReconnectLoops() {
+    var counts: [[Int64]: Int] = [:]
+    rig.onAction = { [unowned self, next = rig.onAction] action in
+      next?(action)
+      guard case .connect(let link, _) = action else { return }
+      let key = [Int64(link.slot), rig.now / 1000]
+      counts[key, default: 0] += 1
+      if counts[key] == Self.connectsPerSecondMax {
+        problems.append("reconnect loop at \(rig.now)")
+      }
+    }
   }
 
   /// Switches over until these nodes are the masters. Call this before the apps begin.

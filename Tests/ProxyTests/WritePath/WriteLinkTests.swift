@@ -68,6 +68,19 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func aFailedRoundReopensTheLinkOnlyOnce() {
+    master.fault = { command, _ in command.hasPrefix("PUBLISH") ? .error("NOREPLICAS") : nil }
+    rig.push(rig.connect(), "SET b 1")
+    rig.endIteration()
+    rig.push(client, "INCR n")
+    let connectCount = rig.connectCount
+    rig.pump()
+    #expect(rig.connectCount == connectCount + 1)
+    master.fault = nil
+    rig.advance(100)
+    #expect(client.replies() == [":1"])
+  }
+
   @Test func aClientLeavesOnlyAfterItsLostConnectionIsKilled() {
     rig.push(client, "INCR n")
     rig.endIteration()

@@ -83,7 +83,7 @@ extension Upstream {
     guard link.queue.unsentBytes > 0, held.barrier.link != link.id else { return }
     // A demoted master fails the round and closes the link, possibly before the view shows that.
     let isPaused =
-      held.barrier.isVoid || !view.isServing
+      held.barrier.failedLink == link.id || !view.isServing
       || held.conditions.sendVerdict(.write, .async) != .send
     guard isPaused, link.queue.sentOffset == link.queue.firstOffset else {
       return context.outbox.queue(link)

@@ -246,8 +246,10 @@ final class Upstream: WorkerComponent {
 
   /// Does the work that is needed only once per batch of replies. Inlining it into the worker makes
   /// the compiler copy `held`.
-  @inline(never) func batchDelivered(on link: Link, byteCount: Int) {
-    if link.isForWrites { writeLinkReceived(byteCount, on: link) }
+  @inline(never) func batchDelivered(on link: Link, byteCount: Int, isHandshake: Bool) {
+    // After a handshake, the commands were only just queued. Closing the link to defer them would
+    // reconnect in a loop while writes are paused.
+    if link.isForWrites, !isHandshake { writeLinkReceived(byteCount, on: link) }
     if !link.isReady { retries.retrySuspects(link) }
     if link.deferred.hasDueCommand { retries.resendAfterBatch(link) }
     resumeIfMemoryIsFree()

@@ -218,7 +218,7 @@ extension Worker {
     guard let link = links[id] else { return }
     context.now = nowMilliseconds
     link.progressMilliseconds = nowMilliseconds
-    let upstream = link.upstream
+    let (upstream, isHandshake) = (link.upstream, link.state == .handshake)
     var taken = link.input.isEmpty ? 0 : continueReply(link, bytes)
     if taken < bytes.count { taken = read(link, upstream, bytes, from: taken) }
     if taken < bytes.count {
@@ -230,7 +230,7 @@ extension Worker {
       limitReply(link)
       context.budget.upstreamChanged(link)
     }
-    upstream.batchDelivered(on: link, byteCount: bytes.count)
+    upstream.batchDelivered(on: link, byteCount: bytes.count, isHandshake: isHandshake)
     if locks.exits.mustLook(at: now) { locks.settleExits() }
     runResumeQueue()
   }

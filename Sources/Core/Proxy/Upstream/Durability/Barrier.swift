@@ -63,7 +63,9 @@ struct Barrier {
   /// When a round last found that every connected replica had acknowledged it.
   private var completeMilliseconds: Int64?
   /// A command failed. Without the `PUBLISH`, `WAIT` would succeed without checking anything.
-  private(set) var isVoid = false
+  private var isVoid = false
+  /// The connection of the last round, if that round failed.
+  private(set) var failedLink: LinkID?
   /// Whether the round proves nothing without the replies to `INFO`.
   private var needsProgress = false
   /// The commands whose replies are due, and what the earlier replies reported.
@@ -96,7 +98,7 @@ struct Barrier {
     (self.link, receivedBytes) = (link, 0)
     round += 1
     asked = (count, now)
-    (isVoid, answer, offset) = (false, nil, nil)
+    (isVoid, failedLink, answer, offset) = (false, nil, nil, nil)
     // `WAIT` cannot be interrupted, so ask only for the connected replicas. The delay then comes
     // from `notBeforeMilliseconds`, which a new view can cancel.
     let isComplete = completeMilliseconds.map { now - $0 <= 2 * Self.sliceMilliseconds } ?? false
@@ -174,7 +176,7 @@ struct Barrier {
   /// Handles the last reply. Returns nil if the replies prove nothing.
   mutating func answered(_ reply: UnsafeRawBufferPointer, at now: Int64) -> Answer? {
     marked(reply)
-    link = nil
+    (failedLink, link) = (isVoid ? link : nil, nil)
     isPrompt = !isVoid && answer?.hasTimedOut == false
     guard !isVoid, let answer else {
       // Not allowed, or the node's role has changed.
