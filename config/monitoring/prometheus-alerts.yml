@@ -155,7 +155,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: writes are acknowledged without a replica"
           description: >-
-            No replica is in sync and durability.minReplicas is 0, so losing the master loses acknowledged writes.
+            No replica is in sync and writes continue, so losing the master loses acknowledged writes.
             `holdfast status` names the master. Restore a replica.
           runbook: "troubleshooting.md in the manual, section HoldfastWritesUnprotected"
 

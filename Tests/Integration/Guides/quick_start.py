@@ -64,7 +64,7 @@ class Tutorial:
         return output
 
     def wait_before(self, commands: str) -> None:
-        if commands.startswith("holdfast init"):
+        if "holdfastd --config" in commands:
             ports = [self.ports[sentinel] for sentinel in SENTINELS]
             self.wait("the sentinels' ports", lambda: all(self.ask(sentinel, "PING") for sentinel in SENTINELS))
             with topology.short_sentinel_timers(ports):
@@ -98,11 +98,6 @@ class Tutorial:
                 # The shell may also report the job that was killed.
                 if missing := excerpt.first_missing(shown, output := self.run(command)):
                     raise RuntimeError(f"the page shows {missing!r}, but the output is {output!r}")
-        elif language == "yaml":
-            with open(os.path.join(self.directory, "holdfastd.yaml"), encoding="utf-8") as file:
-                written = "".join(line for line in file if not line.startswith("#"))
-            if written != self.localize(text):
-                raise RuntimeError(f"holdfast init wrote {written!r}")
 
     def stop(self) -> None:
         with contextlib.suppress(ProcessLookupError):
