@@ -9,7 +9,7 @@ from pathlib import Path
 import resp
 from cluster_topology import ClusterTopology
 from manager import SERVICE, main_pid, output, show, state
-from topology import HOST, MASTER_NAME, Topology, wait_until
+from topology import HOST, MASTER_NAME, Topology, ask, short_sentinel_timers, wait_until
 from upgrade_load import Load, connect, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -17,58 +17,125 @@ CONFIGURATION = "/etc/holdfast/holdfastd.yaml"
 # What each earlier release rejects.
 NEW_SETTINGS = {"1.1.0": ("failover:\n  sessionLeaseMilliseconds: 5000", "failover:\n  avoidSlowNodes: true",
                           "failover:\n  spreadMasters: true"),
-                "1.2.0": ("sentinel:\n  knowsRenamedCommands: true", "failover:\n  onLostSubscription: close")}
+                "1.2.0": ("sentinel:\n  knowsRenamedCommands: true", "failover:\n  onLostSubscription: close"),
+                "1.3.0": ("failover:\n  safeRestarts: true",)}
+# Its init recorded an opt-out by writing nothing, so its files get the newer defaults.
+LAST_WITH_OLD_DEFAULTS = "1.3.0"
 
 
-def start_sentinel():
-    servers = Topology()
-    # A busy machine must not cause a failover.
-    servers.down_after_milliseconds = 30_000
-    servers.start_replicated()
-    addresses = ", ".join(f"{HOST}:{port}" for port in servers.sentinels)
-    return servers, f"sentinel:\n  addresses: [{addresses}]\n  master: {MASTER_NAME}\n"
+class SentinelTopology(Topology):
+    """Three sentinels and a master with any number of replicas."""
+
+    def start_with(self, replicas):
+        # A busy machine must not cause a failover.
+        self.down_after_milliseconds = 30_000
+        self.master_process, self.master_port = self._redis("master")
+        for number in range(replicas):
+            self._redis(f"replica{number}", ["--replicaof", HOST, str(self.master_port)])
+        wait_until("online replicas",
+                   lambda: ask(self.master_address(), "INFO", "replication").count(b"state=online") == replicas)
+        for number in range(3):
+            self._sentinel(f"sentinel{number}")
+
+        def is_ready(port):
+            known = ask((HOST, port), "SENTINEL", "REPLICAS", MASTER_NAME)
+            return (sum(b"ok" in replica for replica in known) == replicas
+                    and len(ask((HOST, port), "SENTINEL", "SENTINELS", MASTER_NAME)) == 2)
+        with short_sentinel_timers(self.sentinels):
+            wait_until("sentinels that know all servers", lambda: all(map(is_ready, self.sentinels)), 60)
 
 
-def start_cluster():
+def start_sentinel(replicas):
+    """Returns the servers, their addresses, and a configuration with only those."""
+    servers = SentinelTopology()
+    servers.start_with(replicas)
+    addresses = [f"{HOST}:{port}" for port in servers.sentinels]
+    return servers, addresses, f"sentinel:\n  addresses: [{', '.join(addresses)}]\n  master: {MASTER_NAME}\n"
+
+
+def start_cluster(replicas):
     servers = ClusterTopology()
+    servers.replicas_per_shard = replicas
     servers.start_replicated()
-    return servers, f"cluster:\n  addresses: [{servers.seeds}]\n"
+    return servers, servers.seeds.split(","), f"cluster:\n  addresses: [{servers.seeds}]\n"
 
 
-def upgrade_under_load(configuration):
-    """Returns the number of rounds that the apps completed."""
+def old_release():
+    return output("dpkg-deb", "-f", f"{HERE}/old.deb", "Version").strip()
+
+
+def configurations(backend):
+    """The files to upgrade with, by name. None stands for the file that the old release's init writes."""
+    if old_release() == LAST_WITH_OLD_DEFAULTS:
+        return {"init's file": None, "only addresses": backend}
+    # On a busy machine, replicas can take longer than those releases' default timeout.
+    return {f"{mode} durability": f"{backend}durability:\n  mode: {mode}\n  timeoutMilliseconds: 4000\n"
+            for mode in ("async", "replicated")}
+
+
+def install_old(configuration, addresses):
     output("dpkg", "-i", f"{HERE}/old.deb", seconds=120)
-    with open(CONFIGURATION, "w", encoding="ascii") as file:
-        file.write(configuration)
+    if configuration is None:
+        output("holdfast", "init", *addresses)
+    else:
+        Path(CONFIGURATION).write_text(configuration, "utf-8")
+
+
+def expect_serving(replicas):
+    """Without a replica, status exits with 1 because no failover is possible."""
+    text = output("holdfast", "status", check=replicas > 0)
+    assert text.startswith("SERVING"), text
+
+
+def upgrade_under_load(replicas):
+    """Returns the number of rounds that the apps completed."""
+    configuration = Path(CONFIGURATION).read_text("utf-8")
     with connect() as holder, connect() as blocked:
         live, revoked = (holder.call("SESSION.CREATE", "data", "USER", user)[0] for user in ("kept", "revoked"))
         holder.call("SESSION.LOGOUTALL", "revoked")
         token = holder.call("SESSION.LOCK", live, "TTL", 300_000, "SCOPE", "CONNECTION")[0]
         blocked.send(resp.encode("BLPOP", "late-jobs", 0))
-        old_pid, old_version = main_pid(), output("holdfastd", "--version")
+        old_pid, old_digest = main_pid(), output("md5sum", "/usr/bin/holdfastd")
 
         with Load() as load:
             load.wait_for_progress()
             # The option answers dpkg's question about the configuration, as the manual says to.
-            output("dpkg", "--force-confold", "-i", f"{HERE}/new.deb", seconds=120)
+            text = output("dpkg", "--force-confold", "-i", f"{HERE}/new.deb", seconds=120)
             wait_until("the new daemon", lambda: state() == ("active", "running") and main_pid() != old_pid, 60)
             load.wait_for_progress()
 
+        assert "accepts the settings and the servers" in text, text
         assert os.path.samefile(f"/proc/{main_pid()}/exe", "/usr/bin/holdfastd"), "the old binary still runs"
-        assert output("holdfastd", "--version") != old_version, "both packages have the same daemon"
+        assert output("md5sum", "/usr/bin/holdfastd") != old_digest, "both packages have the same daemon"
         expect(show("NRestarts"), "0")
         expect(holder.call("SESSION.SET", live, "changed", "TOKEN", token), 2)
         expect(holder.call("SESSION.GET", revoked), None)
         holder.call("RPUSH", "late-jobs", "job")
         expect(blocked.reply(), [b"late-jobs", b"job"])
-    with open(CONFIGURATION, encoding="ascii") as file:
-        expect(file.read(), configuration)
-    output("holdfast", "status")
+    expect(Path(CONFIGURATION).read_text("utf-8"), configuration)
+    expect_serving(replicas)
     assert not load.failures, list(load.failures.values())
     return sum(load.rounds.values())
 
 
-def downgrade_under_load():
+def refuse_under_load():
+    """The old package's own script must not restart a daemon whose file has a mistake."""
+    file = Path(CONFIGURATION)
+    configuration = file.read_text("utf-8")
+    with Load() as load:
+        load.wait_for_progress()
+        pid = main_pid()
+        file.write_text(f"{configuration}pool:\n  wrkers: 1\n", "utf-8")
+        text = output("dpkg", "--force-confold", "-i", f"{HERE}/new.deb", seconds=120, check=False)
+        file.write_text(configuration, "utf-8")
+        load.wait_for_progress()
+    assert "The upgrade is stopped" in text and main_pid() == pid, text
+    expect(output("dpkg-query", "-W", "-f", "${Version} ${db:Status-Status}", "holdfast"), f"{old_release()} installed")
+    assert not load.failures, list(load.failures.values())
+    wait_until("a unit that can be restarted", lambda: show("RefuseManualStart") == "no")
+
+
+def downgrade_under_load(replicas):
     """Follows guides/downgrade.md, beginning with settings that the older release does not know."""
     check, install = re.findall(r"(?s)```sh\n(.*?)```", Path(HERE, "downgrade.md").read_text("utf-8"))
 
@@ -78,13 +145,13 @@ def downgrade_under_load():
                               env={**os.environ, "package": "old.deb"}, capture_output=True, check=False).returncode
 
     file = Path(CONFIGURATION)
-    configuration, new_pid = file.read_text("ascii"), main_pid()
-    for setting in NEW_SETTINGS[output("dpkg-deb", "-f", f"{HERE}/old.deb", "Version").strip()]:
+    configuration, new_pid = file.read_text("utf-8"), main_pid()
+    for setting in NEW_SETTINGS[old_release()]:
         section = setting.splitlines()[0]
-        file.write_text(configuration.replace(section, setting) if section in configuration
-                        else f"{configuration}{setting}\n", "ascii")
+        file.write_text(configuration.replace(f"{section}\n", f"{setting}\n") if f"{section}\n" in configuration
+                        else f"{configuration}{setting}\n", "utf-8")
         expect(follow(check), 78)
-    file.write_text(configuration, "ascii")
+    file.write_text(configuration, "utf-8")
     expect(follow(check), 0)
     with connect() as client, Load() as load:
         session = client.call("SESSION.CREATE", "data", "USER", "kept")[0]
@@ -93,7 +160,7 @@ def downgrade_under_load():
         wait_until("the older daemon", lambda: state() == ("active", "running") and main_pid() != new_pid, 60)
         load.wait_for_progress()
         expect(client.call("SESSION.GET", session)[0], b"data")
-    output("holdfast", "status")
+    expect_serving(replicas)
     assert not load.failures, list(load.failures.values())
 
 
@@ -105,27 +172,38 @@ def empty(servers):
                 node.call("FLUSHALL")
 
 
-def main():
+def count_failures(name, start, replicas):
     failures = 0
-    for name, start in (("Sentinel", start_sentinel), ("a cluster", start_cluster)):
-        servers, backend = start()
-        for mode in ("async", "replicated"):
-            what = f"an upgrade under load on {name}, with {mode} durability"
-            try:
-                # On a busy machine, replicas can take longer than the default timeout.
-                rounds = upgrade_under_load(f"{backend}durability:\n  mode: {mode}\n  timeoutMilliseconds: 4000\n")
-                print(f"ok    {what}: no failed request in {rounds} rounds", flush=True)
-                what = f"a downgrade under load on {name}, with {mode} durability"
+    servers, addresses, backend = start(replicas)
+    for file, configuration in configurations(backend).items():
+        case = f"under load on {name}, with {replicas} replica(s) and {file}"
+        what = f"an upgrade {case}"
+        try:
+            install_old(configuration, addresses)
+            if replicas == 2:
+                refuse_under_load()
+                print(f"ok    a refused upgrade {case}: no failed request", flush=True)
                 empty(servers)
-                downgrade_under_load()
-                print(f"ok    {what}", flush=True)
-            except (AssertionError, OSError, RuntimeError, resp.ErrorReply) as error:
-                failures += 1
-                print(f"FAIL  {what}: {error!r}")
-                print(output("journalctl", "--no-pager", "-n", "40", "-u", SERVICE, check=False), flush=True)
-            output("dpkg", "--purge", "holdfast", seconds=120)
+            rounds = upgrade_under_load(replicas)
+            print(f"ok    {what}: no failed request in {rounds} rounds", flush=True)
+            what = f"a downgrade {case}"
             empty(servers)
-        servers.stop()
+            downgrade_under_load(replicas)
+            print(f"ok    {what}", flush=True)
+        except (AssertionError, OSError, RuntimeError, resp.ErrorReply) as error:
+            failures += 1
+            print(f"FAIL  {what}: {error!r}")
+            print(output("journalctl", "--no-pager", "-n", "40", "-u", SERVICE, check=False), flush=True)
+        output("dpkg", "--purge", "holdfast", seconds=120)
+        empty(servers)
+    servers.stop()
+    return failures
+
+
+def main():
+    replica_counts = (2, 1, 0) if old_release() == LAST_WITH_OLD_DEFAULTS else (2,)
+    failures = sum(count_failures(name, start, replicas) for replicas in replica_counts
+                   for name, start in (("Sentinel", start_sentinel), ("a cluster", start_cluster)))
     return 1 if failures else 0
 
 
