@@ -132,7 +132,7 @@ struct AdviceTests {
       #expect(redis.contains(" \(rule)") || cluster.contains(" \(rule)"), "\(rule)")
     }
     let daemon = try Project.text("config/holdfastd.yaml")
-    for (key, value) in Feature.allCases.flatMap(\.settings) + Feature.commonSettings {
+    for (key, value) in Feature.allCases.filter({ !$0.isDefault }).flatMap(\.settings) {
       #expect(daemon.contains("#\(key.drop { $0 != "." }.dropFirst()): \(value)\n"), "\(key)")
     }
   }

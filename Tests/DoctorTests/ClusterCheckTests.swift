@@ -45,10 +45,10 @@ struct ClusterCheckTests {
   @Test func aHealthyClusterHasNoFindings() { #expect(findings { _ in } == []) }
 
   @Test func theRecommendedFeaturesAreOffered() {
-    #expect(findings { $0.usesFastFailover = false } == ["crashes-wait deployment"])
+    let slow = findings { ($0.usesFastFailover, $0.hasSafeRestarts) = (false, true) }
+    #expect(slow == ["crashes-wait deployment"])
     #expect(findings { $0.hostLossMilliseconds = 0 } == ["host-loss-off deployment"])
-    // Each shard has only one replica.
-    #expect(findings { $0.writeRule = .count(0) } == [])
+    #expect(findings { $0.writeRule = .count(0) } == ["durability-off deployment"])
   }
 
   @Test func slotsAreChecked() {

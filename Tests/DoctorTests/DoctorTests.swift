@@ -165,14 +165,6 @@ struct DoctorTests {
     ("durability-all", .warning, { $0.writeRule = .all }),
     ("durability-too-few", .critical, { $0.writeRule = .inSync(minReplicas: 3) }),
     ("durability-no-spare", .warning, { $0.writeRule = .inSync(minReplicas: 2) }),
-    (
-      "durability-priorities", .warning,
-      {
-        $0.writeRule = .inSync(minReplicas: 1)
-        $0.nodes[1].settings["replica-priority"] = "10"
-        $0.nodes[2].settings["replica-priority"] = "100"
-      }
-    ),
     ("priority-zero", .advice, { $0.nodes[1].settings["replica-priority"] = "0" }),
     (
       "replica-address-shared", .warning,
@@ -402,7 +394,7 @@ struct DoctorTests {
     (
       "down-after-beyond-wait",
       { facts in
-        facts.usesFastFailover = false
+        (facts.usesFastFailover, facts.hasSafeRestarts) = (false, true)
         for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "30000" }
       }
     ),

@@ -53,6 +53,7 @@ struct FeatureTests {
     #expect([Feature.fastFailover].permissions(in: .cluster).contains(.clientPause))
     #expect(![Feature.repointing, .durability].permissions(in: .sentinel).contains(.clientPause))
     let found = findings {
+      $0.hasSafeRestarts = true
       $0.nodes[1].deniedPermissions = [DeniedPermission(.clientPause, .command)]
     }
     #expect(found.map(\.advice) == ["Run ACL SETUSER USER +client|pause on every node."])
@@ -77,7 +78,7 @@ struct FeatureTests {
       $0.nodes[0].deniedPermissions = [DeniedPermission(kill, .command)]
       $0.nodes[0].missingPermissions = [kill.name]
     }
-    #expect(found.map(\.code) == ["acl-too-narrow"])
+    #expect(found.map(\.code) == ["acl-too-narrow", "restart-unsafe"])
     // The advised rules start with -@all, so they must repeat what the features need.
     let end = "+replicaof +client|list +client|pause \(Doctor.subscriptionRule(in: .sentinel))"
     #expect(found.first?.advice.hasSuffix(end + " on every node.") == true)
@@ -90,11 +91,11 @@ struct FeatureTests {
       for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = timeout }
     }
     let advice = try #require(found.first { $0.code == "crashes-wait" }).advice
-    #expect(advice.contains("failover.fastFailover: true and failover.hostLossMilliseconds: 600"))
+    #expect(advice.contains("failover.fastFailover: true"))
     #expect(advice.contains("down-after-milliseconds 5000") == ["1000", "2000"].contains(timeout))
   }
 
-  @Test func durabilityIsOfferedOnlyWithTwoEqualReplicas() {
+  @Test func durabilityIsOfferedWithAnyReplica() {
     func isOffered(_ change: (inout DeploymentFacts) -> Void) -> Bool {
       findings {
         $0.writeRule = .count(0)
@@ -102,10 +103,22 @@ struct FeatureTests {
       }.contains { $0.code == "durability-off" }
     }
     #expect(isOffered { _ in })
-    #expect(!isOffered { $0.nodes.removeLast() })
-    #expect(!isOffered { $0.nodes[1].settings["replica-priority"] = "0" })
-    #expect(!isOffered { $0.nodes[0].settings["replica-priority"] = "10" })
-    #expect(!isOffered { $0.nodes[1].info["master_link_status"] = "down" })
+    #expect(isOffered { $0.nodes.removeLast() })
+    #expect(isOffered { $0.nodes[0].settings["replica-priority"] = "10" })
+    #expect(!isOffered { $0.nodes.removeLast(2) })
+  }
+
+  @Test(arguments: [0, 1, nil]) func hostLossDetectionIsOfferedWithoutOtherClients(count: Int?) {
+    let found = findings { ($0.hostLossMilliseconds, $0.nodes[0].directClientCount) = (0, count) }
+    #expect(found.map(\.code) == (count == 0 ? ["host-loss-off"] : []))
+  }
+
+  @Test(arguments: [false, true]) func aNodeThatCannotBeHeldGetsAWarning(hasSafeRestarts: Bool) {
+    let found = findings {
+      ($0.hasSafeRestarts, $0.nodes[1].settings["repl-diskless-sync"]) = (hasSafeRestarts, "no")
+    }
+    #expect(found.map(\.code) == (hasSafeRestarts ? [] : ["restart-unsafe"]))
+    #expect(found.allSatisfy { $0.severity == .warning && $0.advice.contains("diskless-sync yes") })
   }
 
   @Test func thePauseCountsOnlyFeaturesThatWork() throws {

@@ -43,6 +43,7 @@ extension DeploymentFacts {
       node.info["evicted_keys"] = "0"
       node.missingPermissions = []
       node.mayPublishAsSentinel = false
+      node.directClientCount = 0
       if index > 1 { node.info["master_link_status"] = "up" }
       return node
     }

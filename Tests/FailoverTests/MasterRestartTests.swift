@@ -85,9 +85,13 @@ import Testing
     #expect(driver.tracker.hold?.address == (mode == .never ? nil : Driver.a))
   }
 
-  @Test func theHoldIsBounded() {
+  @Test func theHoldDoesNotTimeOutIntoALoss() throws {
     var driver = Self.restart()
-    driver.pass(MasterHold.millisecondsMax, tick: 1000, each: Self.poll)
-    #expect(driver.tracker.hold == nil && driver.timelines.last?.history == .restarted)
+    var master = NodeIdentity(role: "master", runID: "run-a2")
+    master.uptimeMilliseconds = 3 * MasterHold.millisecondsMax
+    driver.nodes[Driver.a] = .says(master)
+    driver.pass(master.uptimeMilliseconds, tick: 1000, each: Self.poll)
+    #expect(try #require(driver.tracker.hold).applies(to: master))
+    #expect(!driver.views.contains { $0.runID == "run-a2" })
   }
 }

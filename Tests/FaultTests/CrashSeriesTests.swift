@@ -87,7 +87,7 @@ struct CrashSeriesTests {
   ) async throws {
     guard daemons.count < count else { return try await body(daemons) }
     try await withDaemon(
-      try await Daemon.start(for: lab, setup: .builtInDefaults, arguments: hastened)
+      try await Daemon.start(for: lab, setup: .optedOut, arguments: hastened)
     ) { daemon in
       try await withDaemons(count, for: lab, daemons + [daemon], body)
     }

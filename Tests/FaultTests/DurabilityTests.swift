@@ -13,7 +13,7 @@ struct DurabilityTests {
 
   @Test("Async durability loses acknowledged writes if the master dies with frozen replicas")
   func asyncLoses() async throws {
-    try await withLab(Self.options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(Self.options, setup: .optedOut) { lab, daemon in
       let frozen = RecordedTime()
       let killed = RecordedTime()
       let history = try await Load.on(daemon) { load in
@@ -34,7 +34,7 @@ struct DurabilityTests {
   func replicatedLosesNothing() async throws {
     let arguments = setting(
       "durability.mode=replicated", "durability.timeoutMilliseconds=300")
-    try await withLab(Self.options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
+    try await withLab(Self.options, setup: .optedOut, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
       let frozen = RecordedTime()
       let killed = RecordedTime()
@@ -59,7 +59,7 @@ struct DurabilityTests {
 
   @Test("A planned failover with replicas: all is a pause: no write answers UNREPLICATED")
   func plannedFailoverIsAPause() async throws {
-    try await withLab(setup: .builtInDefaults, arguments: setting("durability.mode=replicated")) {
+    try await withLab(setup: .optedOut, arguments: setting("durability.mode=replicated")) {
       lab, daemon in
       let old = lab.initialMaster
       let history = try await Load.on(daemon) { load in
@@ -83,7 +83,7 @@ struct DurabilityTests {
       $0.failoverTimeoutMilliseconds = 60_000
     }
     try await withLab(
-      options, setup: .builtInDefaults, arguments: setting("failover.waitMilliseconds=3000")
+      options, setup: .optedOut, arguments: setting("failover.waitMilliseconds=3000")
     ) {
       lab, daemon in
       let old = lab.initialMaster
@@ -129,7 +129,7 @@ struct DurabilityTests {
   @Test("HOLDFAST.DURABILITY is per connection, and WAIT returns the actual replica count")
   func perConnection() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 30_000 }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let master = lab.initialMaster
       let plain = try await daemon.connect()
       let sure = try await daemon.connect()

@@ -7,7 +7,7 @@ import Testing
 struct FailoverReportTests {
   @Test("A crash report lists each phase in order and counts the affected requests")
   func crash() async throws {
-    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       #expect(try await daemon.failovers().isEmpty)
       let recorder = try await EventRecorder.start(lab)
@@ -39,7 +39,7 @@ struct FailoverReportTests {
 
   @Test("A switchover report starts with the fence and has no o_down phase")
   func planned() async throws {
-    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -66,7 +66,7 @@ struct FailoverReportTests {
   /// Sentinel chooses by what a replica says now, not by what it has missed.
   @Test("Promoting a replica that restarted with old data is reported as data loss")
   func replicaWithOldData() async throws {
-    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let replicas = lab.nodes.filter { $0 !== old }
       for replica in replicas {
@@ -90,7 +90,7 @@ struct FailoverReportTests {
   /// that is left.
   @Test("Data loss is reported if the new master dies before the old one replicates from it")
   func staleSuccessor() async throws {
-    try await withLab(.quickToFailOver { $0.replicas = 1 }, setup: .builtInDefaults) {
+    try await withLab(.quickToFailOver { $0.replicas = 1 }, setup: .optedOut) {
       lab, daemon in
       let (old, new) = (lab.nodes[0], lab.nodes[1])
       let (left, back) = (RecordedTime(), RecordedTime())

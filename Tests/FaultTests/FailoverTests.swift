@@ -49,7 +49,7 @@ struct FailoverTests {
     .runs(
       in: "servers suite", if: (try? RedisServer.find())?.executable.contains("valkey-9") ?? false))
   func plannedCoordinated() async throws {
-    try await withLab(setup: .builtInDefaults) { lab, daemon in
+    try await withLab(setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let history = try await Load.on(daemon) { load in
         let reply = try await lab.sentinels[0].query([
@@ -67,7 +67,7 @@ struct FailoverTests {
 
   @Test("A daemon that stalls during a failover verifies the master before sending requests")
   func daemonStopped() async throws {
-    try await withLab(setup: .builtInDefaults) { lab, daemon in
+    try await withLab(setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -93,7 +93,7 @@ struct FailoverTests {
 
   @Test("An idle daemon that stalls during a failover writes to the new master")
   func idleDaemonStopped() async throws {
-    try await withLab(setup: .builtInDefaults) { lab, daemon in
+    try await withLab(setup: .optedOut) { lab, daemon in
       try await lab.shortenSentinelTimers()
       let client = try await daemon.connect()
       for round in 1...(TestRun.isLong ? 3 : 1) {
@@ -142,7 +142,7 @@ struct FailoverTests {
       $0.downAfterMilliseconds = 10_000
       $0.appendOnly = true
     }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let master = lab.initialMaster
       try await daemon.waitUntilServing(master)
       let before = try await daemon.info()["holdfast_generation"]

@@ -62,7 +62,7 @@ import Testing
 
   @Test func aHostThatIsCutOffWithTheMasterLosesNoWrite() async throws {
     let arguments = Self.inSync + setting("durability.minReplicas=0")
-    try await withLab(Self.relayed, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
+    try await withLab(Self.relayed, setup: .optedOut, arguments: arguments) { lab, daemon in
       try await lab.shortenSentinelTimers()
       let (master, sentinel) = (lab.initialMaster, lab.sentinels[0])
       let queue = try await JobQueue.run(on: daemon) { _ in
@@ -97,7 +97,7 @@ import Testing
 
   @Test(.longTier) func aShardWithTwoReplicasSurvivesLostHosts() async throws {
     let options = RedisCluster.Options { ($0.replicasPerMaster, $0.isRelayed) = (2, true) }
-    try await ClusterRig.with(options, setup: .builtInDefaults, arguments: Self.inSync) { rig in
+    try await ClusterRig.with(options, setup: .optedOut, arguments: Self.inSync) { rig in
       let (first, second) = (rig.shards[0], rig.shards[1])
       let silent = try await JobQueue.run(on: rig.daemon, key: first.key("jobs")) { _ in
         first.master.freeze()

@@ -27,7 +27,8 @@ struct InitTests {
   ) async throws -> String {
     let before = folder.read(file)
     let run = try await runProgram(
-      Program.find("holdfast"), ["init", "--output", "\(folder.path)/\(file)"] + arguments,
+      Program.find("holdfast"),
+      ["init", "--safe-restarts", "--output", "\(folder.path)/\(file)"] + arguments,
       in: folder)
     #expect(run.status == .exited(status) && run.output.contains(text), "\(arguments): \(run)")
     if status != 0 { #expect(folder.read(file) == before) }
@@ -87,7 +88,7 @@ struct InitTests {
     }
   }
 
-  @Test("It waits for a replica's full sync, and then turns durability on")
+  @Test("It waits for a replica's full sync, and then promises a short pause")
   func waitsForSync() async throws {
     try await Topology.with(Self.options { $0.replicas = 2 }) { lab in
       let (master, replica) = (lab.initialMaster, lab.nodes[1])
@@ -102,19 +103,19 @@ struct InitTests {
       try await eventually("a second replica") {
         try await master.info("replication")["connected_slaves"] == "2"
       }
-      try await Self.run([lab.sentinelList], in: TestDirectory(), status: 0, "on   In-sync")
+      try await Self.run([lab.sentinelList], in: TestDirectory(), status: 0, "a pause of about")
     }
   }
 
   /// Checks the advice for a deployment in which these servers are down, including a replica.
   private static func expectAdvice(about down: [Node], seeds: String) async throws {
-    let output = try await run([seeds], in: TestDirectory(), status: 0, "Durability is off")
+    let output = try await run([seeds], in: TestDirectory(), status: 0, "on   In-sync")
     for server in down {
       #expect(output.ranges(of: "\(server.endpoint): connection refused").count == 1, "\(output)")
     }
   }
 
-  @Test("It names each server of a lost host once, and warns that durability is off")
+  @Test("It names each server of a lost host once, and keeps durability on")
   func lostHost() async throws {
     try await Topology.with(Self.options { $0.replicas = 2 }) { lab in
       await lab.nodes[2].kill()

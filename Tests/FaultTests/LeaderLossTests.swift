@@ -112,7 +112,7 @@ struct LeaderLossTests {
     for triesLeft in (0..<5).reversed() {
       do {
         return try await FaultTests.withLab(
-          options, setup: .builtInDefaults, arguments: arguments, body)
+          options, setup: .optedOut, arguments: arguments, body)
       } catch is LeaderKnew where triesLeft > 0 {}
     }
   }

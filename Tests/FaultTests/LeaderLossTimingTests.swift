@@ -47,9 +47,9 @@ struct LeaderLossTimingTests {
       $0.downAfterMilliseconds = 2000
       $0.keepsSentinelTimers = true
     }
-    try await withLab(options, setup: .builtInDefaults) { lab, early in
+    try await withLab(options, setup: .optedOut) { lab, early in
       let never = try await Daemon.start(
-        for: lab, setup: .builtInDefaults, arguments: setting("failover.earlyCutOver=never"))
+        for: lab, setup: .optedOut, arguments: setting("failover.earlyCutOver=never"))
       try await withDaemon(never) { never in
         let recorder = try await EventRecorder.start(lab)
         defer { recorder.stop() }

@@ -41,9 +41,8 @@ struct LostReplyTests {
       relay.mode = .cutReply(containing: "key:c")
       #expect(try await client.command("GET", "key:c") == .text("v"))
 
-      // The effect repeats, the second reply tells what it found then.
       relay.mode = .cutReply(containing: "key:c")
-      #expect(try await client.command("DEL", "key:c") == .integer(0))
+      #expect(try await client.command("DEL", "key:c").errorWord == "UNCERTAIN")
       #expect(try await node.query(["EXISTS", "key:c"]) == .integer(0))
 
       relay.mode = .cutReply(containing: "key:once")
@@ -70,19 +69,20 @@ struct LostReplyTests {
     }
   }
 
-  @Test("replay: strict returns UNCERTAIN for commands that are idempotent only in effect")
-  func strict() async throws {
+  @Test("replay: standard also retries commands that are idempotent only in effect")
+  func standard() async throws {
     try await Topology.withSingle { lab in
       let relay = try Relay(to: lab.initialMaster.endpoint)
       defer { relay.stop() }
       let daemon = try await Daemon.start(
-        arguments: ["--redis", "\(relay.endpoint)"] + setting("replay=strict"))
+        arguments: ["--redis", "\(relay.endpoint)"] + setting("replay=standard"))
       try await withDaemon(daemon) { daemon in
         let client = try await daemon.connect()
         relay.mode = .cutReply(containing: "key:d")
-        #expect(try await client.command("DEL", "key:d").errorWord == "UNCERTAIN")
-        relay.mode = .cutReply(containing: "key:d")
         #expect(try await client.command("SET", "key:d", "v") == .simple("OK"))
+        // The second run finds nothing to delete.
+        relay.mode = .cutReply(containing: "key:d")
+        #expect(try await client.command("DEL", "key:d") == .integer(0))
       }
     }
   }

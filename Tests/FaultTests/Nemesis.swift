@@ -34,9 +34,9 @@ struct Nemesis: Sendable {
     let arguments = random.chance(50) ? setting("failover.hasten=refused") : []
     print("nemesis: HOLDFAST_SEED=\(seed), \(isRelayed ? "relays" : "no relays"), \(arguments)")
     let generator = random
-    try await withLab(options, setup: .builtInDefaults, arguments: arguments) { lab, steady in
+    try await withLab(options, setup: .optedOut, arguments: arguments) { lab, steady in
       try await lab.shortenSentinelTimers()
-      let other = try await Daemon.start(for: lab, setup: .builtInDefaults, arguments: arguments)
+      let other = try await Daemon.start(for: lab, setup: .optedOut, arguments: arguments)
       try await withDaemon(other) { shaken in
         try await strike(lab, steady, shaken, generator)
       }

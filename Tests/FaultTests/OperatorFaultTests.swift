@@ -9,7 +9,7 @@ struct OperatorFaultTests {
   func bareFailover() async throws {
     // Sentinel takes a master that says "slave" for down after this and twice its info period.
     let arguments = setting("failover.waitMilliseconds=30000")
-    try await withLab(.quickToFailOver(), setup: .builtInDefaults, arguments: arguments) {
+    try await withLab(.quickToFailOver(), setup: .optedOut, arguments: arguments) {
       lab, daemon in
       let old = lab.initialMaster
       try await lab.shortenSentinelTimers()
@@ -53,7 +53,7 @@ struct OperatorFaultTests {
 
   @Test("No write is lost if CLIENT PAUSE WRITE makes Sentinel replace a live master")
   func pauseLong() async throws {
-    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -110,7 +110,7 @@ struct OperatorFaultTests {
       $0.failoverTimeoutMilliseconds = 2000
       $0.extraRedis = ["replica-priority 0"]
     }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let master = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -61,7 +61,7 @@ struct PartitionTests {
 
   @Test("Isolated with the master and one sentinel: only writes to that side are lost")
   func minority() async throws {
-    try await withLab(Self.relayed, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(Self.relayed, setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let cut = RecordedTime()
       let switched = RecordedTime()
@@ -96,7 +96,7 @@ struct PartitionTests {
     // Redis refuses until the cut heals; that takes as long as the other side's election, which
     // may need several tries on a busy machine.
     let arguments = setting("failover.waitMilliseconds=60000")
-    try await withLab(options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
+    try await withLab(options, setup: .optedOut, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
       let (cut, refused) = (RecordedTime(), RecordedTime())
       let (healed, served) = (RecordedTime(), RecordedTime())
@@ -145,7 +145,7 @@ struct PartitionTests {
 
   @Test("Cut off from two of three sentinels: the third one's report and ROLE are enough")
   func fromMostSentinels() async throws {
-    try await withLab(Self.relayed, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(Self.relayed, setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -69,22 +69,16 @@ struct RecommendedSetupTests {
         + ["redis", "sentinel"].flatMap {
           ["--\($0)-username", "holdfast", "--\($0)-password-file", password]
         }
-      let first = try await user.initialize(arguments)
+      let refused = try await user.initialize(arguments, status: 1)
+      #expect(refused.contains("+client|pause") && user.folder.read("holdfastd.yaml").isEmpty)
+      let first = try await user.initialize(arguments + ["--safe-restarts", "--host-loss"])
       #expect(first.contains("warning: down-after-milliseconds is 30000"))
       let settings = """
         failover:
-          fastFailover: true
-          repointReplicas: true
           hostLossMilliseconds: 600
           slowReads: fail
-          sessionLeaseMilliseconds: 5000
           avoidSlowNodes: true
-          onLostSubscription: close
-        durability:
-          mode: replicated
-          replicas: in-sync
-          timeoutMilliseconds: 15000
-          exactlyOnce: true
+          safeRestarts: true
 
         """
       #expect(user.folder.read("holdfastd.yaml").hasSuffix(settings))
@@ -127,7 +121,8 @@ struct RecommendedSetupTests {
       _ = try await user.initialize(arguments + options)
       #expect(
         user.folder.read("holdfastd.yaml").hasSuffix(
-          "passwordFile: \(password)\nfailover:\n  onLostSubscription: close\n"))
+          "failover:\n  fastFailover: false\n  repointReplicas: false\n  avoidSlowNodes: false\n"
+            + "  safeRestarts: true\ndurability:\n  mode: async\n"))
     }
   }
 
@@ -142,7 +137,9 @@ struct RecommendedSetupTests {
       let user = Operator(folder: try TestDirectory(), servers: cluster.nodes)
       let password = try user.folder.write("password", "CHANGE-ME")
       let nodes = cluster.nodes.prefix(3).map { "\($0.endpoint)" }
-      let login = ["--redis-username", "holdfast", "--redis-password-file", password]
+      let login =
+        ["--redis-username", "holdfast", "--redis-password-file", password]
+        + ["--safe-restarts", "--host-loss"]
       #expect(try await user.initialize(nodes, status: 1).contains("--redis-password-file"))
       let database = try await user.initialize(["redis://\(nodes[0])/1"] + login, status: 1)
       #expect(database.contains("only database 0"))
@@ -150,14 +147,13 @@ struct RecommendedSetupTests {
 
       let first = try await user.initialize(nodes + login)
       #expect(first.contains("warning: cluster-node-timeout is 15000"))
-      #expect(first.contains("off  In-sync durability: it needs two connected replicas"))
+      #expect(first.contains("on   In-sync durability"))
       let text = user.folder.read("holdfastd.yaml")
       #expect(text.contains("cluster:\n  addresses:\n    - \(nodes[0])\n"))
       #expect(
         text.hasSuffix(
-          "failover:\n  fastFailover: true\n  hostLossMilliseconds: 600\n  slowReads: fail\n"
-            + "  sessionLeaseMilliseconds: 5000\n  avoidSlowNodes: true\n"
-            + "  onLostSubscription: close\n"))
+          "failover:\n  hostLossMilliseconds: 600\n  slowReads: fail\n  avoidSlowNodes: true\n"
+            + "  safeRestarts: true\n"))
 
       let plain =
         ["--config", user.file]
@@ -200,9 +196,7 @@ struct RecommendedSetupTests {
         #expect(output.contains("--redis-password-file"), "\(output)")
       }
       _ = try await user.initialize([address, "--redis-password-file", password])
-      #expect(
-        user.folder.read("holdfastd.yaml").hasSuffix(
-          "passwordFile: \(password)\nfailover:\n  onLostSubscription: close\n"))
+      #expect(user.folder.read("holdfastd.yaml").hasSuffix("passwordFile: \(password)\n"))
     }
   }
 }

@@ -16,7 +16,7 @@ struct RepointTests {
 
   @Test("After kill -9, writes resume before +slave-reconf-sent")
   func kill() async throws {
-    try await withLab(Self.options, setup: .builtInDefaults, arguments: Self.arguments) {
+    try await withLab(Self.options, setup: .optedOut, arguments: Self.arguments) {
       lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
@@ -42,7 +42,7 @@ struct RepointTests {
   func killWithoutRepointing() async throws {
     let arguments =
       Self.arguments + setting("failover.repointReplicas=false", "failover.waitMilliseconds=3000")
-    try await withLab(Self.options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
+    try await withLab(Self.options, setup: .optedOut, arguments: arguments) { lab, daemon in
       try await Self.prepare(lab, daemon)
       await lab.initialMaster.kill()
       try await daemon.waitUntilServing(insteadOf: lab.initialMaster)
@@ -53,7 +53,7 @@ struct RepointTests {
 
   @Test("If the leader of a switchover dies, the replica returns to the old master")
   func abandonedSwitchover() async throws {
-    try await withLab(Self.options, setup: .builtInDefaults, arguments: Self.arguments) {
+    try await withLab(Self.options, setup: .optedOut, arguments: Self.arguments) {
       lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)

@@ -21,7 +21,7 @@ struct ResumeOrderTests {
   func writesResumeFirst(after fault: Fault) async throws {
     // Replicated writes wait for the sentinels' confirmation, and this test picks the leader.
     let arguments = setting("failover.provisionalMilliseconds=60000")
-    try await withLab(.slowToFailOver(), setup: .builtInDefaults, arguments: arguments) {
+    try await withLab(.slowToFailOver(), setup: .optedOut, arguments: arguments) {
       lab, daemon in
       let (old, leader) = (lab.initialMaster, lab.sentinels[0])
       let recorder = try await EventRecorder.start(lab)

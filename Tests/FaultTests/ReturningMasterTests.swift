@@ -53,7 +53,7 @@ struct ReturningMasterTests {
   /// It is about to be replaced, or not: nobody knows yet.
   @Test("A master that restarts with its data right at +sdown loses no later write")
   func atSubjectivelyDown() async throws {
-    try await withLab(.quickToFailOver { $0.appendOnly = true }, setup: .builtInDefaults) {
+    try await withLab(.quickToFailOver { $0.appendOnly = true }, setup: .optedOut) {
       lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
@@ -78,7 +78,7 @@ struct ReturningMasterTests {
   @Test("A master that restarts empty before +sdown stays in use")
   func emptyBeforeSubjectivelyDown() async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = 5000 }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let master = lab.initialMaster
       let start = RecordedTime()
       let emptied = RecordedTime()

@@ -7,7 +7,7 @@ import Testing
 struct RogueSentinelTests {
   @Test("The higher epoch wins over a partitioned sentinel that reports the old master")
   func stale() async throws {
-    try await withLab(.quickToFailOver { $0.relayed = true }, setup: .builtInDefaults) {
+    try await withLab(.quickToFailOver { $0.relayed = true }, setup: .optedOut) {
       lab, daemon in
       let old = lab.initialMaster
       let cut = RecordedTime()
@@ -52,7 +52,7 @@ struct RogueSentinelTests {
 
   @Test("Stale reports from a sentinel that was frozen during a failover are ignored")
   func thawed() async throws {
-    try await withLab(setup: .builtInDefaults) { lab, daemon in
+    try await withLab(setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -128,7 +128,7 @@ struct SelfRecoveryTests {
       $0.appendOnly = true
       $0.downAfterMilliseconds = 5000
     }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let all = lab.nodes + lab.sentinels
       let history = try await Load.on(daemon, lists: 0) { load in
         for process in all { process.killNow() }

@@ -8,7 +8,7 @@ import Testing
 struct SentinelFaultTests {
   @Test("Requests wait if all sentinels are in TILT mode when the master dies")
   func tilt() async throws {
-    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -62,7 +62,7 @@ struct SentinelFaultTests {
       $0.relayed = true
       $0.failoverTimeoutMilliseconds = 6000
     }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -97,7 +97,7 @@ struct SentinelFaultTests {
   @Test("An earlier aborted failover does not make requests fail in a later crash")
   func crashAfterAbortedFailover() async throws {
     let options = TopologyOptions.quickToFailOver { $0.failoverTimeoutMilliseconds = 2000 }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -131,7 +131,7 @@ struct SentinelFaultTests {
   /// as it would in an election, and the first one is paused until the second one has a result.
   @Test("With two concurrent failovers, writes follow the winner and any loss is reported")
   func twoLeaders() async throws {
-    try await withLab(.quickToFailOver(), setup: .builtInDefaults) { lab, daemon in
+    try await withLab(.quickToFailOver(), setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }
@@ -212,7 +212,7 @@ struct SentinelFaultTests {
     let options = TopologyOptions.quickToFailOver { $0.failoverTimeoutMilliseconds = 2500 }
     // As long is a commanded failover waited for whose leader is gone.
     let arguments = isMasterAlive ? setting("failover.waitMilliseconds=6000") : []
-    try await withLab(options, setup: .builtInDefaults, arguments: arguments) { lab, daemon in
+    try await withLab(options, setup: .optedOut, arguments: arguments) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -25,7 +25,7 @@ struct SentinelReconfigurationTests {
 
   @Test("A manual change of master is followed after all sentinels reset their epochs")
   func all() async throws {
-    try await withLab(setup: .builtInDefaults) { lab, daemon in
+    try await withLab(setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       try await lab.shortenSentinelTimers()
       // Its first generation is to be the first master's.
@@ -73,7 +73,7 @@ struct SentinelReconfigurationTests {
     arguments: TestRun.cases([3], long: [1]))
   func replaced(count: Int) async throws {
     let options = TopologyOptions { $0.downAfterMilliseconds = Self.timeoutMilliseconds }
-    try await withLab(options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(options, setup: .optedOut) { lab, daemon in
       let old = lab.initialMaster
       try await Self.withSpares(count) { spares in
         let killed = RecordedTime()

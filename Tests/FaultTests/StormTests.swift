@@ -24,7 +24,7 @@ struct StormTests {
   func twenty() async throws { try await storm(of: 20) }
 
   private func storm(of count: Int) async throws {
-    try await withLab(Self.options, setup: .builtInDefaults) { lab, daemon in
+    try await withLab(Self.options, setup: .optedOut) { lab, daemon in
       try await lab.shortenSentinelTimers()
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

@@ -11,7 +11,7 @@ import Testing
     "failover.waitMilliseconds=2000")
 
   @Test func loginFailsIfReplicasAreStalledWithSentinel() async throws {
-    try await withLab(.slowToFailOver(), setup: .builtInDefaults, arguments: Self.arguments) {
+    try await withLab(.slowToFailOver(), setup: .optedOut, arguments: Self.arguments) {
       lab, daemon in
       try await Self.check(
         daemon, stalling: lab.nodes.filter { $0 !== lab.initialMaster },
@@ -20,7 +20,7 @@ import Testing
   }
 
   @Test func loginFailsIfReplicasAreStalledOnACluster() async throws {
-    try await ClusterRig.with(.slowToFailOver, setup: .builtInDefaults, arguments: Self.arguments) {
+    try await ClusterRig.with(.slowToFailOver, setup: .optedOut, arguments: Self.arguments) {
       try await Self.check(
         $0.daemon, stalling: $0.shards[0].replicas,
         id: $0.shards[0].name("session-without-replica"), user: $0.shards[1].name("ann"))
@@ -32,7 +32,7 @@ import Testing
   @Test(arguments: [false, true]) func aClientThatReconnectsKeepsItsSession(isHalfClosed: Bool)
     async throws
   {
-    try await withLab(.slowToFailOver(), setup: .builtInDefaults, arguments: Self.arguments) {
+    try await withLab(.slowToFailOver(), setup: .optedOut, arguments: Self.arguments) {
       lab, daemon in
       let (first, second) = (try await daemon.connect(), try await daemon.connect())
       try await Self.stall(lab.nodes.filter { $0 !== lab.initialMaster }, after: first)

@@ -22,7 +22,7 @@ extension TopologyOptions {
 
 extension RedisCluster.Options {
   /// A cluster that starts no failover by itself within a request's deadline. Each master has one
-  /// replica, so the recommended setup has no durability.
+  /// replica.
   static var slowToFailOver: Self { Self { $0.nodeTimeoutMilliseconds = 120_000 } }
 
   /// The same with two replicas per master.

@@ -23,7 +23,7 @@ import Testing
       try await expectWritesToContinue(daemon, key: "a") { master.relay?.cutSources = replicas }
       try await expectWritesToContinue(daemon, key: "a") { lab.cutClients(from: lab.sentinels) }
       lab.heal()
-      try await withDaemon(await Daemon.start(for: lab, setup: .builtInDefaults)) { control in
+      try await withDaemon(await Daemon.start(for: lab, setup: .optedOut)) { control in
         try await expectNoAcknowledgement(
           daemon, control: control, prefix: "", session: "session-during-a-partition"
         ) {
@@ -48,7 +48,7 @@ import Testing
       }
       try other.replica.thaw()
       let session = try shard.name("session-during-a-partition")
-      try await rig.withAnotherDaemon(setup: .builtInDefaults) { control in
+      try await rig.withAnotherDaemon(setup: .optedOut) { control in
         try await expectNoAcknowledgement(
           rig.daemon, control: control.daemon, prefix: shard.key(""), session: session
         ) {

@@ -18,7 +18,7 @@ struct RedundancyReportTests {
     }
     var snapshot = Snapshot()
     snapshot.settings.durability.mode = isInSync ? .replicated : .async
-    snapshot.settings.durability.usesInSyncSet = true
+    snapshot.settings.durability.minReplicas = 1
     snapshot.monitor.view.state = .serving(isProvisional: false)
     snapshot.monitor.layout = ServerLayout(
       isCluster: false, voters: .init(ready: nodes, knownCount: 3),

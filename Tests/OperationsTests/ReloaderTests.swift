@@ -103,7 +103,7 @@ struct ReloaderTests {
     try rig.change("pool: {shards: 3}\nfailover: {waitMilliseconds: 7}\n")
     #expect(line("pool.shards") == ["2", "3", "restart"])
     #expect(line("failover.waitMilliseconds") == ["15000", "7", "reload"])
-    #expect(line("replay") == ["standard", nil, nil])
+    #expect(line("replay") == ["strict", nil, nil])
     _ = await rig.reloader().reload(askedBy: "x")
     #expect(line("pool.shards") == ["2", "3", "restart"], "a reload does not change it")
     #expect(line("failover.waitMilliseconds") == ["7", nil, nil])

@@ -16,7 +16,7 @@ import Testing
       state: isServing ? .serving(isProvisional: false) : .waiting(reason: "no answer"))
     view.availableReplicaCount = available
     var durability = Settings().durability
-    (durability.mode, durability.usesInSyncSet) = (.replicated, isInSync)
+    durability.replicas = isInSync ? .inSync : .all
     durability.minReplicas = minReplicas
     return ReplicaShortage(TrackerStatus(view: view), durability, after: last)
   }

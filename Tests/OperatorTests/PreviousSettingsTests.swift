@@ -21,9 +21,9 @@ struct PreviousSettingsTests {
     let target = try Target(request)
     var facts = DeploymentFacts()
     facts.masterName = target.master
-    let features = Recommendation(facts, request: request, usesTLS: false).features
+    let settings = Recommendation(facts, request: request, usesTLS: false).settings
     let path = try folder.write(
-      "new.yaml", ConfigurationText(request: request, target: target, features: features).yaml)
+      "new.yaml", ConfigurationText(request: request, target: target, settings: settings).yaml)
     return (
       try Settings.load(file: path, environment: [:], flags: []),
       request.previous.warnings(after: PreviousSettings(file: path))
@@ -57,7 +57,7 @@ struct PreviousSettingsTests {
     #expect(try rewrite(text).settings.durability.isInSync)
     #expect(
       try rewrite(text, declining: [.durability]).warnings.contains(
-        "Removed durability.mode, which was replicated."))
+        "Changed durability.mode from replicated to async."))
   }
 
   @Test func keepsAnExplicitOffValueOfADeclinedFeature() throws {
@@ -73,7 +73,7 @@ struct PreviousSettingsTests {
   @Test(arguments: [
     ("redis: {username: ann}", "a,b/m", "Removed redis.username, which was ann."),
     ("redis: {database: 1}", "a,b/m/2", "Changed redis.database from 1 to 2."),
-    ("failover: {fastFailover: true}", "redis://a", "Removed failover.fastFailover"),
+    ("failover: {avoidSlowNodes: true}", "redis://a", "Removed failover.avoidSlowNodes"),
     ("", "redis+cluster://a", "Removed sentinel.master"),
     ("sessions: {prefx: a}", "a,b/m", "unknown key sessions.prefx"),
     ("limits: {clients: many}", "a,b/m", "limits.clients: invalid value"),

@@ -11,6 +11,7 @@ import Testing
 struct RecommendationTests {
   private func recommend(
     declining declined: Set<Feature> = [], previous: PreviousSettings = PreviousSettings(),
+    hasSafeRestarts: Bool = false,
     _ change: (inout DeploymentFacts) -> Void = { _ in }
   ) -> Recommendation {
     var facts = DeploymentFacts()
@@ -22,11 +23,12 @@ struct RecommendationTests {
       facts.nodes[index].info = [
         "role": index == 0 ? "master" : "slave", "master_link_status": "up",
       ]
+      facts.nodes[index].directClientCount = 0
     }
     change(&facts)
     var request = SetupRequest(addresses: [])
     request.declined = declined
-    request.previous = previous
+    (request.previous, request.hasSafeRestarts) = (previous, hasSafeRestarts)
     return Recommendation(facts, request: request, usesTLS: false)
   }
 
@@ -68,7 +70,7 @@ struct RecommendationTests {
       let (isSafe, needsFix) = (!isAffected || mayWrite == true, isAffected && mayWrite == false)
       #expect(result.features.contains(.exactlyOnce) == isSafe)
       let hasFix = result.serverCommands.contains { $0.contains("n3 -p 2 ACL SETUSER default off") }
-      #expect(hasFix == needsFix)
+      #expect(hasFix == needsFix && result.refusals.isEmpty != needsFix)
     }
   }
 
@@ -86,7 +88,7 @@ struct RecommendationTests {
     request.master = "m"
     let text = ConfigurationText(
       request: request, target: try Target(request),
-      features: recommend(declining: declined).features)
+      settings: recommend(declining: declined).settings)
     let settings = try Settings.load(
       file: TestDirectory().write("f.yaml", text.yaml), environment: [:], flags: [])
     #expect((settings.fastFailover == .never) == declined.contains(.fastFailover))
@@ -96,18 +98,58 @@ struct RecommendationTests {
         == (declined.isDisjoint(with: [.fastFailover, .hostLoss]) ? 600 : 0))
     #expect(settings.avoidsSlowNodes != declined.contains(.slowNodes))
     #expect(settings.durability.isInSync != declined.contains(.durability))
-    #expect(
-      settings.durability.exactlyOnce == declined.isDisjoint(with: [.durability, .exactlyOnce]))
+    #expect(settings.durability.exactlyOnce != declined.contains(.exactlyOnce))
   }
 
-  @Test func aFeatureThatWouldStopWritesStaysOff() throws {
-    #expect(recommend { $0.nodes[2].failure = "refused" }.features == Feature.allCases.dropLast(2))
-    #expect(
-      !recommend { $0.nodes[1].info["redis_version"] = "6.2.14" }.features.contains(.exactlyOnce))
+  @Test func durabilityStaysOnWithAnyReplicas() {
+    let changes: [(inout DeploymentFacts) -> Void] = [
+      { $0.nodes[2].failure = "refused" }, { $0.nodes.removeLast() }, { $0.nodes.removeLast(2) },
+      { $0.nodes[1].settings["replica-priority"] = "10" },
+      { $0.nodes[1].info["redis_version"] = "6.2.14" },
+    ]
+    for change in changes {
+      let result = recommend(hasSafeRestarts: true, change)
+      #expect(result.features.contains(.durability) && result.refusals.isEmpty)
+      #expect(!result.settings.contains { $0.key.hasPrefix("durability.") })
+    }
+  }
+
+  @Test func serversThatCannotConfirmWritesAreRefused() throws {
     let channel = try deniedPermission("PUBLISH", .keyOrChannel)
     let result = recommend { $0.nodes[1].deniedPermissions = [channel] }
-    #expect(result.features == [.fastFailover, .repointing, .slowNodes])
-    #expect(result.serverCommands.first?.hasSuffix("SETUSER default '&holdfast:barrier'") == true)
+    #expect(result.refusalText.contains("SETUSER default '&holdfast:barrier'"))
+    #expect(result.refusals.count == 1 && result.refusals[0].contains("durability.mode: async"))
+    let declined = recommend(declining: [.durability]) { $0.nodes[1].deniedPermissions = [channel] }
+    #expect(declined.refusals.isEmpty && !declined.features.contains(.hostLoss))
+  }
+
+  @Test func serversOnWhichAHoldCannotWorkAreRefused() throws {
+    let (kill, pause) = (
+      try deniedPermission("CLIENT KILL", .command), try deniedPermission("CLIENT PAUSE", .command)
+    )
+    let faults: [(fix: String, (inout DeploymentFacts) -> Void)] = [
+      ("+client|kill", { $0.nodes[1].deniedPermissions = [kill] }),
+      ("+client|pause", { $0.nodes[0].deniedPermissions = [pause] }),
+      ("repl-diskless-sync yes", { $0.nodes[0].settings["repl-diskless-sync"] = "no" }),
+      ("repl-diskless-sync yes", { $0.nodes[0].info["redis_version"] = "6.2.14" }),
+      ("repl-diskless-sync-delay 2", { $0.nodes[2].settings["repl-diskless-sync-delay"] = "0" }),
+    ]
+    for (fix, fault) in faults {
+      let refusals = recommend(fault).refusals
+      #expect(refusals.contains { $0.contains(fix) && $0.contains("--safe-restarts") }, "\(fix)")
+      let stated = recommend(hasSafeRestarts: true, fault)
+      #expect(stated.refusals.isEmpty && stated.settings.last?.key == "failover.safeRestarts")
+    }
+  }
+
+  @Test(arguments: [0, 1, nil]) func hostLossDetectionNeedsAMasterWithoutOtherClients(count: Int?)
+    throws
+  {
+    let result = recommend { $0.nodes[0].directClientCount = count }
+    #expect(result.settings.contains { $0.key == Feature.hostLoss.key } == (count == 0))
+    let previous = try previousFile("failover: {hostLossMilliseconds: 600}")
+    let repeated = recommend(previous: previous) { $0.nodes[0].directClientCount = count }
+    #expect(repeated.features.contains(.hostLoss))
   }
 
   @Test(arguments: [("EXISTS", true), ("REPLICAOF", false)])
@@ -144,14 +186,6 @@ struct RecommendationTests {
     let result = recommend(previous: previous)
     #expect(summary(of: .durability, result).contains(text))
     #expect(result.pause?.contains("indefinite length") == isAtRisk)
-  }
-
-  @Test func namesMissingReplicasWhenExactlyOnceStaysOn() throws {
-    let previous = try previousFile(
-      "durability: {mode: replicated, replicas: in-sync, exactlyOnce: true}")
-    let result = recommend(previous: previous) { $0.nodes[2].failure = "refused" }
-    #expect(result.features.contains(.exactlyOnce))
-    #expect(summary(of: .exactlyOnce, result).contains("two connected replicas"))
   }
 
   @Test func mentionsSlowReadsUnlessTheFileKeepsRetryingThem() throws {

@@ -14,7 +14,7 @@ final class InSyncShard {
   private let ports: [Int]
 
   init(
-    replicas ports: [Int], minReplicas: Int = 1,
+    replicas ports: [Int], minReplicas: Int? = 1,
     _ change: (inout ProxyConfiguration) -> Void = { _ in }
   ) {
     (self.ports, acknowledging) = (ports, Set(ports))

@@ -36,8 +36,8 @@ struct RenamedKeyTests {
       (Name(path: row.0, value: row.2), Name(path: row.1, value: row.2))
     } + [
       (
-        Name(path: "failover.hasten", value: "refused"),
-        Name(path: "failover.fastFailover", value: "true")
+        Name(path: "failover.hasten", value: "never"),
+        Name(path: "failover.fastFailover", value: "false")
       )
     ]
 

@@ -3,7 +3,7 @@ import Failover
 
 // Whether replicated durability keeps accepting writes after the loss of one node.
 extension Doctor {
-  static let durabilityChecks: [Check] = [allReplicas, spareReplica, unequalPriorities]
+  static let durabilityChecks: [Check] = [allReplicas, spareReplica]
 
   private static let allReplicas: Check = { facts in
     guard facts.writeRule == .all, facts.masterName != nil || facts.cluster != nil else {
@@ -18,7 +18,7 @@ extension Doctor {
   }
 
   private static let spareReplica: Check = { facts in
-    guard case .inSync(let minReplicas) = facts.writeRule, minReplicas > 0 else { return [] }
+    guard case .inSync(let minReplicas?) = facts.writeRule, minReplicas > 0 else { return [] }
     var counts = facts.cluster?.shards.map { ($0.master, $0.replicas.count) } ?? []
     if facts.cluster == nil, facts.areReplicasKnown, let master = facts.master {
       counts = [(master.address, facts.nodes.count { $0.priority != 0 } - 1)]
@@ -34,19 +34,8 @@ extension Doctor {
         .warning, "durability-no-spare", master,
         "it has no replica beyond the \(minReplicas) that durability.minReplicas requires",
         "Losing one node stops its writes until that node is back. Add a replica, or lower "
-          + "durability.minReplicas; with 0, writes continue unprotected.")
+          + "durability.minReplicas; with auto, a master outlives its only replica.")
     }
-  }
-
-  private static let unequalPriorities: Check = { facts in
-    guard case .inSync = facts.writeRule, facts.hasUnequalPriorities else { return [] }
-    return [
-      Finding(
-        .warning, "durability-priorities", deployment, "the nodes differ in replica-priority",
-        "Sentinel promotes the replica with the lowest number even if it lacks writes, so that "
-          + "replica never leaves the in-sync set, and writes fail while it is down. Give all "
-          + "promotable nodes the same replica-priority.")
-    ]
   }
 }
 

@@ -38,7 +38,7 @@ package struct ExpectedPause: Equatable {
     let needsReplica = facts.master?.number("min-replicas-to-write") ?? 0 > 0
     let waitsForSentinel = facts.isDurabilityReplicated || needsReplica && !works(.repointing)
     let pausesReplicas =
-      facts.isDurabilityReplicated && facts.features.contains(.hostLoss)
+      facts.isDurabilityReplicated
       && !facts.nodes.flatMap(\.deniedPermissions).contains { $0.permission == .clientPause }
     let wait =
       pausesReplicas ? Self.pausedReconfigurationMilliseconds : Self.reconfigurationMilliseconds

@@ -34,6 +34,8 @@ package struct DeploymentFacts: Sendable, Equatable {
     package var deniesConfigRewrite = false
     /// Whether the ACL rules of a node's default user allow writes; nil if unknown.
     package var mayDefaultUserWrite: Bool?
+    /// How many of a master's clients bypass Holdfast; nil if unknown.
+    package var directClientCount: Int?
     /// A sentinel's `SENTINEL MYID`.
     package var sentinelID: String?
     /// Why a node could not be asked for its permissions; nil where it was asked, or did not answer
@@ -227,6 +229,8 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var usesFastFailover = false
   /// Whether `failover.repointReplicas` is on.
   package var repointsReplicas = false
+  /// `failover.safeRestarts`.
+  package var hasSafeRestarts = false
   /// Whether `failover.avoidSlowNodes` is on.
   package var avoidsSlowNodes = false
   /// `failover.hostLossMilliseconds`.

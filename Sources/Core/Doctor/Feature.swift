@@ -8,18 +8,14 @@ package enum DeploymentKind: Sendable {
   case single
 }
 
-/// A part of the recommended setup. `holdfast init`, doctor, the demo and the example files all
-/// take its settings and permissions from here.
+/// A protection that needs something of the servers. `holdfast init`, doctor and the example files
+/// all take its settings and permissions from here.
 package enum Feature: Sendable, CaseIterable {
   case fastFailover, repointing, hostLoss, slowNodes, durability, exactlyOnce
 
-  /// In-sync durability needs a replica to promote, and another to confirm writes afterward.
-  package static let durabilityReplicasMin = 2
-
-  /// The recommended settings that need nothing of the servers, and suit every kind of deployment.
-  package static let commonSettings: [(key: String, value: String)] = [
-    ("failover.onLostSubscription", "close")
-  ]
+  /// Whether the daemon has it without any setting. The other two replace a master that is alive,
+  /// which can cost clients that bypass Holdfast their writes.
+  package var isDefault: Bool { self != .hostLoss && self != .slowNodes }
 
   /// The features that the recommended setup has for this kind of deployment.
   package static func recommended(for kind: DeploymentKind) -> [Feature] {
@@ -36,17 +32,14 @@ package enum Feature: Sendable, CaseIterable {
     case .fastFailover, .repointing, .slowNodes, .exactlyOnce: [(key, "true")]
     // Once lost hosts are replaced quickly, a long silence means that the process hangs.
     case .hostLoss:
-      [
-        (key, "\(HostLossTiming.recommendedMilliseconds)"), ("failover.slowReads", "fail"),
-        ("failover.sessionLeaseMilliseconds", "5000"),
-      ]
-    // Stalled replicas get as long as a failover does by default.
-    case .durability:
-      [
-        (key, "replicated"), ("durability.replicas", "in-sync"),
-        ("durability.timeoutMilliseconds", "15000"),
-      ]
+      [(key, "\(HostLossTiming.recommendedMilliseconds)"), ("failover.slowReads", "fail")]
+    case .durability: [(key, "replicated")]
     }
+  }
+
+  /// The setting that turns it off.
+  package var optOut: (key: String, value: String) {
+    (key, self == .durability ? "async" : self == .hostLoss ? "0" : "false")
   }
 
   /// The main one of its settings.
@@ -102,7 +95,7 @@ package enum Feature: Sendable, CaseIterable {
     case (.hostLoss, _):
       return [
         Permission("PING"), Permission("ROLE"), Permission("CLIENT LIST", ["TYPE", "master"]),
-        Permission("CLIENT KILL", ["TYPE", "invalid"]),
+        .clientKill,
       ] + Self.barrier(in: kind)
     }
   }
@@ -124,9 +117,7 @@ package enum Feature: Sendable, CaseIterable {
   package static func barrier(in kind: DeploymentKind) -> [Permission] {
     let name = "holdfast:barrier"
     let common = [Permission("WAIT", ["invalid", "1"]), Permission("INFO", ["replication"])]
-    guard kind == .cluster else {
-      return common + [Permission("PUBLISH", [name, ""], pattern: "&\(name)")]
-    }
+    guard kind == .cluster else { return common + [.barrierChannel] }
     let (key, pattern) = ("\(name):{0}", "~\(name):*")
     return common + [
       Permission("EVAL", ["return 1", "1", key], pattern: pattern),
@@ -139,8 +130,8 @@ package enum Feature: Sendable, CaseIterable {
 extension [Feature] {
   /// The commands that these features send, each once.
   package func permissions(in kind: DeploymentKind) -> [Permission] {
-    let pauses = kind != .single && contains(.fastFailover)
-    return (flatMap { $0.permissions(in: kind) } + (pauses ? [.clientPause] : [])).withoutDuplicates
+    let hold = kind != .single && contains(.fastFailover) ? Permission.hold(in: kind) : []
+    return (flatMap { $0.permissions(in: kind) } + hold).withoutDuplicates
   }
 }
 
@@ -184,18 +175,22 @@ extension DeploymentFacts {
       .min() ?? 0
   }
 
-  /// Why in-sync durability would stop writes after the loss of one node; nil if it would not.
-  package var inSyncObstacle: String? {
-    let count = promotableReplicaCountMin
-    if count < Feature.durabilityReplicasMin {
-      return "it needs two connected replicas that can be promoted, and "
-        + "\(cluster == nil ? "the master" : "a shard") has \(count)"
+  /// Why the daemon would fail writes or refuse sessions on these servers, each with its fix.
+  package var refusals: [String] {
+    let denied = features.contains(.durability) ? deniedPermissions(of: .durability) : []
+    let fixes =
+      (denied.rules.isEmpty ? [] : ["Grant Holdfast's user \(denied.rules.joined(separator: " "))"])
+      + denied.absentCommands.map { "Remove rename-command for \($0)" }
+    let barrier = fixes.map {
+      "Writes would fail, because Holdfast cannot confirm them. \($0) on every node, or set "
+        + "durability.mode: async."
     }
-    return hasUnequalPriorities ? "it needs the same replica-priority on all nodes" : nil
+    return barrier + [TransactionReplay.warning(about: nodes)].compactMap { $0 }
   }
 
-  /// A master reports its priority too, because it becomes a replica after a failover.
-  var hasUnequalPriorities: Bool {
-    cluster == nil && Set(nodes.compactMap(\.priority).filter { $0 > 0 }).count > 1
+  /// Whether only Holdfast, sentinels and replicas are known to be connected to the masters.
+  package var isHoldfastOnlyClient: Bool {
+    let masters = reachableNodes.filter { $0.role == "master" }
+    return !masters.isEmpty && masters.allSatisfy { $0.directClientCount == 0 }
   }
 }

@@ -67,7 +67,7 @@ extension Doctor {
     let names = deniedPermissions.map(\.permission.name).withoutDuplicates.joined(separator: ", ")
     return Finding(
       stopsWrites ? .critical : .warning, code, server.address,
-      "\(feature.key) is set, but Holdfast cannot run \(names)", advice.joined(separator: " "))
+      "\(feature.key) is on, but Holdfast cannot run \(names)", advice.joined(separator: " "))
   }
 
   /// The command does not end the sentence, or its period would be pasted as part of a pattern.
@@ -77,10 +77,8 @@ extension Doctor {
   }
 
   /// Such as `Set failover.fastFailover: true`.
-  private static func turnOn(_ features: Feature...) -> String {
-    "Set "
-      + features.flatMap(\.settings).map { "\($0.key): \($0.value)" }
-      .joined(separator: " and ")
+  private static func turnOn(_ feature: Feature) -> String {
+    "Set " + feature.settings.map { "\($0.key): \($0.value)" }.joined(separator: " and ")
   }
 
   private static let fastFailoverOff: Check = { facts in
@@ -93,7 +91,7 @@ extension Doctor {
         .advice, "crashes-wait", deployment,
         "after a crash, requests wait at least \(timeout.milliseconds) ms for "
           + "\(timeout.isCluster ? "the cluster" : "Sentinel") to react",
-        "\(turnOn(.fastFailover, .hostLoss)) to skip this delay.\(raise ?? "") See "
+        "\(turnOn(.fastFailover)) to skip this delay.\(raise ?? "") See "
           + "guides/fast-failover.md in the manual.")
     ]
   }
@@ -114,7 +112,8 @@ extension Doctor {
   }
 
   private static let hostLossOff: Check = { facts in
-    guard facts.usesFastFailover, !facts.features.contains(.hostLoss),
+    // A client that bypasses Holdfast would lose writes to each failover that a short outage causes.
+    guard facts.usesFastFailover, !facts.features.contains(.hostLoss), facts.isHoldfastOnlyClient,
       let timeout = facts.serverTimeout
     else { return [] }
     return [
@@ -126,7 +125,7 @@ extension Doctor {
   }
 
   private static let durabilityOff: Check = { facts in
-    guard facts.kind != .single, !facts.isDurabilityReplicated, facts.inSyncObstacle == nil else {
+    guard facts.kind != .single, !facts.isDurabilityReplicated, !facts.replicas.isEmpty else {
       return []
     }
     return [

@@ -28,11 +28,22 @@ package struct Permission: Sendable, Hashable {
   package static let cluster = ["ASKING", "CLUSTER INFO", "CLUSTER NODES", "CLUSTER SLOTS"]
     .map { Permission($0) }
 
+  package static let barrierChannel = Permission(
+    "PUBLISH", ["holdfast:barrier", ""], pattern: "&holdfast:barrier")
+
   package static let clusterFailover = Permission("CLUSTER FAILOVER", ["invalid"])
 
   /// Fast failover pauses a restarted master. With Sentinel, it also pauses the replicas to
   /// shorten the failover. Fast failover also works without this permission.
   package static let clientPause = Permission("CLIENT PAUSE", ["invalid"])
+
+  static let clientKill = Permission("CLIENT KILL", ["TYPE", "invalid"])
+
+  /// What holding a restarted master and replacing it needs on the nodes. Sentinel replaces a
+  /// paused master by itself, but a cluster does not.
+  package static func hold(in kind: DeploymentKind) -> [Permission] {
+    [clientKill, clientPause] + (kind == .cluster ? [clusterFailover] : [])
+  }
 
   /// A switchover with Sentinel pauses the master only if it can end that pause. The command has no
   /// harmless form, so only `ACL DRYRUN` can check it.

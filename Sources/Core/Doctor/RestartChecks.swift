@@ -3,7 +3,9 @@ import Failover
 
 // Whether a master that restarts with older data could overwrite its replicas.
 extension Doctor {
-  static let restartChecks: [Check] = [skippedTransactions, unguardedNodes, unsavedRole]
+  static let restartChecks: [Check] = [
+    skippedTransactions, uncheckedTransactions, unguardedNodes, unsavedRole,
+  ]
 
   private static let skippedTransactions: Check = { facts in
     facts.reachableNodes.filter { $0.transactionReplay == .skipped }.map { node in
@@ -15,13 +17,30 @@ extension Doctor {
     }
   }
 
-  private static let unguardedNodes: Check = { facts in
-    guard facts.kind != .single else { return [] }
-    return facts.reachableNodes.filter { $0.isGuarded == false }.map { node in
+  private static let uncheckedTransactions: Check = { facts in
+    guard facts.features.contains(.exactlyOnce) else { return [] }
+    return facts.reachableNodes.filter { $0.transactionReplay == .unknown }.map { node in
       Finding(
+        .advice, "aof-replay-unknown", node.address,
+        "Holdfast cannot check that a restart keeps transactions, so exactly-once writes are off",
+        grant(["+acl|dryrun"], at: node))
+    }
+  }
+
+  private static let unguardedNodes: Check = { facts in
+    facts.exposedNodes.compactMap { node in
+      let fixes = facts.holdFixes(for: node)
+      guard fixes.isEmpty else {
+        return Finding(
+          .warning, "restart-unsafe", node.address,
+          "if it crashes as a master and restarts immediately, acknowledged writes are lost",
+          DeploymentFacts.restartAdvice(fixes))
+      }
+      guard node.isGuarded == false else { return nil }
+      return Finding(
         .advice, "node-unguarded", node.address, "Redis was started without `holdfast guard`",
-        "A master that restarts can overwrite its replicas with older data. Run `holdfast guard "
-          + "install`, and restart one node at a time. See guides/guard.md in the manual.")
+        "Its restart is safe only while a daemon is watching. Run `holdfast guard install`, and "
+          + "restart one node at a time. See guides/guard.md in the manual.")
     }
   }
 

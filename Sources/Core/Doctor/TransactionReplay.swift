@@ -12,7 +12,7 @@ package enum TransactionReplay: Sendable {
   /// clients.
   package static let fix: [String] = ["ACL", "SETUSER", "default", "off", "~*", "&*", "+@all"]
 
-  static let advice: String =
+  package static let advice: String =
     "Once nothing logs in as that user, run \(fix.joined(separator: " ")) on every node. "
     + Doctor.saveUsers
 
@@ -20,8 +20,8 @@ package enum TransactionReplay: Sendable {
   package static func warning(about nodes: [DeploymentFacts.Server]) -> String? {
     let affected: [String] = nodes.filter { $0.transactionReplay == .skipped }.map(\.address)
     guard !affected.isEmpty else { return nil }
-    return "A restart of \(affected.joined(separator: ", ")) loses transactions and exactly-once "
-      + "writes, because Redis' default user has no permission to replay them. \(advice)"
+    return "A restart of \(affected.joined(separator: ", ")) loses transactions and native "
+      + "sessions, because Redis' default user has no permission to replay them. \(advice)"
   }
 }
 

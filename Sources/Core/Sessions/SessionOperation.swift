@@ -129,7 +129,10 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
 
   /// Reports that the current call, a write, may have run without its reply arriving. The call is
   /// to be retried, unless it ``isOutdated``.
-  package mutating func writeReplyWasLost() { work.writeReplyWasLost() }
+  package mutating func writeReplyWasLost() {
+    if isChange { uncertainError = uncertainError ?? SessionStep.interruptedError }
+    work.writeReplyWasLost()
+  }
 
   /// New information for the cache, if any.
   package var learned: SessionHint? { work.learned }

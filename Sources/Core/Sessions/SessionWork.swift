@@ -74,11 +74,10 @@ extension SessionStep {
     .error("ERR Redis sent an unexpected reply to a session command"))
   /// The master was lost between steps, so `NOMASTER` would wrongly claim that nothing was
   /// executed.
-  static let interrupted = SessionStep.reply(
-    .error(
-      "\(ErrorWord.uncertain) the master was lost during this command, so it may have been partly "
-        + "executed; run it again")
-  )
+  static let interruptedError =
+    "\(ErrorWord.uncertain) the master was lost during this command, so it may have been partly "
+    + "executed; run it again"
+  static let interrupted = SessionStep.reply(.error(interruptedError))
   static let contended = SessionStep.reply(
     .error("ERR too many concurrent changes to the same sessions; try again"))
 }

@@ -162,6 +162,9 @@ package final class Gateway: Sendable {
     for worker in workers { worker.eventLoop.execute { worker.value.clusterChanged(view) } }
   }
 
+  /// The last published view of the master, or of a cluster's shard.
+  package func view(ofShard shard: Int?) -> MasterView { shared.locks.view(ofShard: shard) }
+
   /// Records a failover's timeline for `HOLDFAST.FAILOVERS`, and repeats logouts after a loss.
   ///
   /// - Parameter nowMilliseconds: The current time on the clock that the timeline uses.

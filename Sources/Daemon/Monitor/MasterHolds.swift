@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import Doctor
 import Failover
 import NIOCore
 import RESP
@@ -52,7 +53,7 @@ struct MasterHolds {
       hold.applies(to: try NodeIdentity(replies: replies.dropLast()))
     else { return }
     let settings = try await connection.ask(
-      [disconnect, ["CONFIG", "GET", "repl-diskless-sync*"]], timeoutMilliseconds: timeout)
+      [disconnect, ["CONFIG", "GET", ResyncDelay.parameters]], timeoutMilliseconds: timeout)
     // A pause hides the restart from other hosts and fails health checks, so it waits if it can.
     if delaysResync(settings.last?.dictionary ?? [:]) { try await Task.sleep(for: gracePeriod) }
     try await withThrowingTaskGroup(of: Void.self) { senders in
@@ -64,9 +65,7 @@ struct MasterHolds {
   }
 
   private static func delaysResync(_ settings: [String: RESPValue]) -> Bool {
-    settings["repl-diskless-sync"]?.text == "yes"
-      && settings["repl-diskless-sync-delay"]?.clampedInteger ?? 0 >= 2
-      && settings["repl-diskless-sync-max-replicas"]?.clampedInteger ?? 0 == 0
+    !settings.isEmpty && ResyncDelay.changes(to: settings.compactMapValues(\.text)).isEmpty
   }
 
   /// Returns if the pause is denied.

@@ -156,7 +156,7 @@ struct MonitorLoop: ControlLoop {
       sentinels[address]?.wanted = SentinelWorker.Poll(withLists: withLists)
     case .failOver(let sentinel, let id, let master, let replicas):
       let command = FailoverCommand(configuration: configuration, group: group, inbox: inbox)
-      let pauses = configuration.hostLoss != nil && configuration.areWritesReplicated()
+      let pauses = configuration.areWritesReplicated()
       let paused = pauses ? replicas : []
       tasks.addTask { await command.run(at: sentinel, id: id, from: master, pausing: paused) }
     case .repoint(let repointing): repoint(repointing, &tasks)

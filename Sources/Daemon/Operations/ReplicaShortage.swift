@@ -8,7 +8,8 @@ import Systemd
 struct ReplicaShortage: Equatable {
   /// By the index of their shard.
   private var masters: [Int: NodeAddress] = [:]
-  private let minReplicas: Int
+  /// The most replicas that one of these masters requires.
+  private var minReplicas = 0
 
   /// Returns nil if every master in use has enough replicas, or the setting is not in use.
   ///
@@ -18,12 +19,15 @@ struct ReplicaShortage: Equatable {
     _ status: TrackerStatus, _ durability: Settings.Durability, after last: ReplicaShortage? = nil
   ) {
     guard durability.isInSync else { return nil }
-    minReplicas = durability.minReplicas
     for (index, view) in status.cluster?.owners.map({ ($0.index, $0.view) }) ?? [(0, status.view)] {
+      let required = view.minReplicas(durability.minReplicas)
+      // A master without replicas has lost nothing. The redundancy report covers it.
+      let isAlone = durability.minReplicas == nil && view.listedReplicaCount == 0
       if !view.isServing || view.availableReplicaCount == nil {
-        masters[index] = last?.masters[index]
-      } else if view.lacksReplicas(minReplicas: max(1, minReplicas)) {
-        masters[index] = view.address
+        guard let last, let master = last.masters[index] else { continue }
+        (masters[index], minReplicas) = (master, max(minReplicas, last.minReplicas))
+      } else if !isAlone, view.lacksReplicas(minReplicas: max(1, required)) {
+        (masters[index], minReplicas) = (view.address, max(minReplicas, required))
       }
     }
     if masters.isEmpty { return nil }

@@ -58,7 +58,7 @@ extension Snapshot {
     case .lossy:
       (
         "lossy", "service survives the loss of any one \(unit), but the last writes may not",
-        "To keep them, use in-sync durability with durability.minReplicas of at least 1."
+        "To keep them, remove the durability settings, whose defaults do."
       )
     case .atRisk(let reason, let advice): ("at-risk", reason, advice)
     case nil: ("unknown", "Holdfast cannot see the servers behind redis.address", "")
@@ -71,11 +71,25 @@ extension Snapshot {
     let report = RESPValue.fields([
       ("state", .text(state)), ("reason", .text(reason)), ("advice", .text(advice)),
     ])
-    let unguarded = monitor.layout == nil ? [] : restartFacts.filter { $0.isGuarded == false }
     return [
       ("redundancy", report), ("durability", .text(settings.durability.summary)),
-      ("unguarded", .array(unguarded.map(\.address).sorted().map { .text($0) })),
+      ("unguarded", .array(restarts.unguardedNodes.map(\.address).sorted().map { .text($0) })),
     ]
+  }
+
+  /// The facts that decide whether the restart of a node is safe.
+  var restarts: DeploymentFacts {
+    var facts = DeploymentFacts()
+    guard monitor.layout != nil else { return facts }
+    facts.nodes = restartFacts
+    if settings.cluster.isEnabled {
+      facts.cluster = ClusterFacts()
+    } else {
+      facts.masterName = settings.sentinel.master
+    }
+    facts.usesFastFailover = settings.fastFailover != .never
+    facts.hasSafeRestarts = settings.hasSafeRestarts
+    return facts
   }
 }
 
@@ -83,9 +97,10 @@ extension Settings.Durability {
   /// Omits the settings that have no effect in this mode.
   var summary: String {
     guard mode == .replicated else { return mode.rawValue }
-    let minimum = isInSync ? ", minReplicas \(minReplicas)" : ""
-    return "replicated (\(replicasText)\(minimum)\(exactlyOnce ? ", exactlyOnce" : ""))"
+    let minimum = isInSync ? ", minReplicas \(minReplicasText)" : ""
+    let effort = replicas == .connected ? ", best effort" : ""
+    return "replicated (\(replicas)\(minimum)\(effort)\(exactlyOnce ? ", exactlyOnce" : ""))"
   }
 
-  var replicasText: String { replicas.map { "\($0)" } ?? (usesInSyncSet ? "in-sync" : "all") }
+  var minReplicasText: String { minReplicas.map { "\($0)" } ?? "auto" }
 }

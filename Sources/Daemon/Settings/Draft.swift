@@ -18,7 +18,8 @@ package enum Draft {
     var reader = Reader()
     if Files.exists(file) { reader.read(file: file) }
     reader.applyImplied()
-    let defaults = Settings()
+    reader.applyTopologyDefaults()
+    let defaults = reader.settings.defaults
     let entries = KeyTable.current.compactMap { key -> Entry? in
       guard reader.sources[key.id] != nil, let text = key.text(reader.settings) else { return nil }
       let isDefault = text == key.text(defaults)

@@ -33,7 +33,9 @@ extension Settings {
         warn(path, "\(shown(prefix)) \(warning)")
       }
     }
-    if durability.usesInSyncSet, durability.mode == .async {
+    if durability.replicas == .inSync, durability.mode == .async,
+      sources["durability.replicas"] != nil
+    {
       warn("durability.replicas", "in-sync has no effect unless durability.mode is replicated")
     }
     for text in commands.open.compactMap(CommandNames.warning) { warn("commands.open", text) }

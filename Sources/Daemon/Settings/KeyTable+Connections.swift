@@ -247,8 +247,8 @@ extension KeyTable {
     Field(
       "onLostSubscription", \.gateway.proxy.closesSubscribers,
       .one(of: [("restore", false), ("close", true)]),
-      "When a subscriber may have missed messages: restore its subscriptions silently, or close its "
-        + "connection.",
+      "When a subscriber may have missed messages: close its connection, or restore its "
+        + "subscriptions silently.",
       details:
         "Celery needs `close`, because it rereads its results only after a closed connection. A "
         + "subscriber of `__holdfast__:gap` stays connected and gets a notice instead. See "
@@ -297,7 +297,7 @@ extension KeyTable {
       "Stop serving native sessions when neither a replica nor a majority has confirmed the master "
         + "for this long, because it may lack recent logouts. 0 turns this off.",
       details:
-        "5000, the recommended timeout of the servers, is a good value. A value below twice "
+        "The default is the recommended timeout of the servers. A value below twice "
         + "`hostLossMilliseconds` is raised to that. Logouts and plain reads continue. See "
         + "guides/host-loss.md in the manual."
     ),
@@ -311,12 +311,19 @@ extension KeyTable {
     ),
     Field(
       "repointReplicas", \.repointsReplicas, .flag,
-      "In a fast failover or switchover, send `REPLICAOF` to the other "
-        + "replicas before Sentinel does.",
+      "After a promotion, send `REPLICAOF` to the other replicas before Sentinel does.",
       details:
         "This removes about a second in which `min-replicas-to-write` rejects writes. It needs an "
         + "early cutover, and an ACL user on the nodes needs `+replicaof`. See "
         + "guides/fast-failover.md in the manual."
+    ),
+    Field(
+      "safeRestarts", \.hasSafeRestarts, .flag,
+      "Whether every Redis host has the guard, or delays restarts until after a failover. Holdfast "
+        + "then no longer reports unguarded nodes.",
+      details:
+        "It changes only what `holdfast init`, status and doctor report. See "
+        + "guides/redis-setup.md in the manual."
     ),
     Field(
       "spreadMasters", \.spreadsMasters, .flag,
@@ -353,16 +360,18 @@ extension KeyTable {
         + "A reply that carries data, such as a popped element, is delivered even if the replicas "
         + "do not confirm it."),
     Field(
-      "replicas", \.replicaChoice, .replicas(1...1_000),
+      "replicas", \.replicas, .replicas(1...1_000),
       "Replicas that must confirm a write. `in-sync` leaves out those that a failover would not "
         + "prefer; `all` includes dead ones.",
       details:
-        "`in-sync` requires Sentinel or a cluster. With a number, a failover may promote a replica "
-        + "that lacks the write."),
+        "`in-sync` requires Sentinel or a cluster, and `connected` requires `redis.address`, where "
+        + "it is the default: a short wait that never fails. With a number, a failover may promote "
+        + "a replica that lacks the write."),
     Field(
-      "minReplicas", \.minReplicas, .integer(0...1_000),
+      "minReplicas", \.minReplicas, .automatic(or: 0...1_000),
       "With `in-sync`, the fewest replicas that must have a write. With fewer, writes wait and "
-        + "then fail before they are sent.",
+        + "then fail before they are sent. `auto` is 1 if the servers list two or more replicas, "
+        + "and otherwise 0.",
       details: "With 0, writes continue unprotected while no replica is in sync."),
     Field(
       "timeoutMilliseconds", \.timeoutMilliseconds, .milliseconds(1...600_000),
@@ -374,18 +383,18 @@ extension KeyTable {
     Field(
       "exactlyOnce", \.exactlyOnce, .flag,
       "After a lost connection, retry the writes that the master provably lacks, and no others.",
-      details: "Applies to replicated writes. Requires Redis 7.0."),
+      details:
+        "Applies to replicated writes, on Redis 7.0 or later, if every node is known to restore "
+        + "transactions from its append-only file."),
   ]
 
   static let replay: Field<ProxyConfiguration> =
     Field(
       "replay", \.replay, .choice,
-      "Commands to retry after a lost connection. `standard` includes `DEL`, `HSET` and `EXPIRE`; "
-        + "`strict` replies `UNCERTAIN` for them.",
+      "After a lost reply, `strict` retries only commands whose reply stays exact. `standard` also "
+        + "retries `DEL`, `HSET` and the like, which may then reply 0.",
       details:
-        "`standard` retries commands whose effect is idempotent, even if the second reply may "
-        + "differ. `strict` retries only reads and commands such as `SET` that do not depend on "
-        + "existing data. With `durability.exactlyOnce`, nothing runs twice, and `standard` only "
-        + "allows that second reply to replace a lost one.",
+        "With `durability.exactlyOnce`, `standard` does not run these twice, but allows the reply "
+        + "of a second run to replace the lost one. `strict` replies `UNCERTAIN` instead.",
       isAdvanced: true)
 }

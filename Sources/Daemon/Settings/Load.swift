@@ -43,6 +43,7 @@ extension Settings {
     reader.read(environment: environment)
     reader.read(flags: flags)
     reader.applyImplied()
+    reader.applyTopologyDefaults()
     // If only the older limit is set, it applies to all dedicated connections.
     if reader.source(of: "pool.leasedPerShard") != .unset,
       reader.source(of: "pool.blockingPerWorker") == .unset
@@ -67,6 +68,14 @@ extension Settings {
 }
 
 extension Reader {
+  /// Gives each key that no source has set its default for the servers in use.
+  mutating func applyTopologyDefaults() {
+    let (usual, defaults) = (Settings(), settings.defaults)
+    for key in KeyTable.all where sources[key.id] == nil && key.text(usual) != key.text(defaults) {
+      key.copy(defaults, &settings)
+    }
+  }
+
   /// Uses systemd credentials for files that the settings do not name.
   mutating func read(credentials directory: String) {
     var wanted = [

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The value of `durability.replicas`.
-enum ReplicaChoice: Sendable, Equatable {
+package enum ReplicaChoice: Sendable, Equatable, CustomStringConvertible {
   case all, inSync
+  /// A short wait that never fails, for `redis.address`.
+  case connected
   case count(Int)
-}
 
-extension Settings.Durability {
-  var replicaChoice: ReplicaChoice {
-    get { replicas.map { .count($0) } ?? (usesInSyncSet ? .inSync : .all) }
-    set {
-      usesInSyncSet = newValue == .inSync
-      replicas = if case .count(let count) = newValue { count } else { nil }
+  package var description: String {
+    switch self {
+    case .all: "all"
+    case .inSync: "in-sync"
+    case .connected: "connected"
+    case .count(let count): "\(count)"
     }
   }
 }
@@ -19,21 +20,25 @@ extension Settings.Durability {
 extension Format where Value == ReplicaChoice {
   static func replicas(_ range: ClosedRange<Int>) -> Format {
     Format(
-      "in-sync, all, or an integer from \(range.lowerBound) to \(range.upperBound)",
-      type: "integer, all or in-sync",
-      text: { choice in
-        switch choice {
-        case .all: "all"
-        case .inSync: "in-sync"
-        case .count(let count): "\(count)"
-        }
-      },
+      "in-sync, connected, all, or an integer from \(range.lowerBound) to \(range.upperBound)",
+      type: "integer, all, connected or in-sync", text: { $0.description },
       parse: { text in
-        switch text.lowercased() {
-        case "all": .all
-        case "in-sync": .inSync
-        default: Int(text).flatMap { range.contains($0) ? .count($0) : nil }
-        }
+        [.all, .inSync, .connected].first { $0.description == text.lowercased() }
+          ?? Int(text).flatMap { range.contains($0) ? .count($0) : nil }
+      })
+  }
+}
+
+extension Format where Value == Int? {
+  /// An integer, or `auto` for nil.
+  static func automatic(or range: ClosedRange<Int>) -> Format {
+    Format(
+      "auto, or an integer from \(range.lowerBound) to \(range.upperBound)",
+      type: "integer or auto", text: { $0.map { "\($0)" } ?? "auto" },
+      parse: { text in
+        if text.lowercased() == "auto" { return .some(nil) }
+        guard let count = Int(text), range.contains(count) else { return .none }
+        return .some(count)
       })
   }
 }

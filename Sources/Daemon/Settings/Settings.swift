@@ -30,13 +30,15 @@ package struct Settings: Sendable {
   /// Which promotions are followed before a sentinel announces them.
   package var earlyCutOver = EarlyCutOver.always
   /// `failover.fastFailover`: whether to trigger a failover when the master is provably dead.
-  package var fastFailover = FastFailoverMode.never
+  package var fastFailover = FastFailoverMode.refused
   /// `failover.hostLossMilliseconds`: how long the master's host may be silent; 0 for no limit.
   package var hostLossMilliseconds: Int64 = 0
   /// `failover.avoidSlowNodes`: whether to leave a slow replica out, and replace a slow master.
   package var avoidsSlowNodes = false
   /// `failover.repointReplicas`: whether to repoint the replicas before Sentinel does.
-  package var repointsReplicas = false
+  package var repointsReplicas = true
+  /// `failover.safeRestarts`: whether a crashed master stays down until it has been replaced.
+  package var hasSafeRestarts = false
   /// `failover.spreadMasters`: whether to spread a cluster's masters over its hosts.
   package var spreadsMasters = false
   /// `failover.whenImpossible`: what happens to requests while no failover is possible.
@@ -69,8 +71,28 @@ package struct Settings: Sendable {
   /// Warnings about input that was ignored.
   var readerWarnings: [String] = []
 
-  /// All defaults; names no master yet.
-  package init() { gateway.proxy.blockingMax = 2048 }
+  /// All defaults for Sentinel or a cluster; names no master yet.
+  package init() {
+    gateway.proxy.blockingMax = 2048
+    gateway.proxy.replay = .strict
+    gateway.proxy.closesSubscribers = true
+    gateway.proxy.sessionLeaseMilliseconds = 5000
+  }
+
+  /// The defaults for `redis.address`, behind which the replicas and their elections are unknown.
+  static var fixedAddressDefaults: Settings {
+    var settings = Settings()
+    (settings.fastFailover, settings.repointsReplicas) = (.never, false)
+    settings.gateway.proxy.sessionLeaseMilliseconds = 0
+    settings.durability.replicas = .connected
+    settings.durability.timeoutMilliseconds = 1000
+    // The address may be a proxy for several shards, which rejects a transaction with a stamp.
+    settings.durability.exactlyOnce = false
+    return settings
+  }
+
+  /// The defaults for the servers that these settings name.
+  var defaults: Settings { redis.address == nil ? Settings() : .fixedAddressDefaults }
 }
 
 extension Settings: Equatable {
@@ -177,28 +199,33 @@ extension Settings {
     }
 
     /// What an acknowledgement means.
-    package var mode = Mode.async
-    /// How many replicas must have a write; nil for all that can be promoted.
-    package var replicas: Int?
-    /// Whether a nil ``replicas`` means the in-sync set.
-    package var usesInSyncSet = false
-    /// The fewest replicas that the in-sync set must have.
-    package var minReplicas = 1
+    package var mode = Mode.replicated
+    /// Which replicas must have a write.
+    package var replicas = ReplicaChoice.inSync
+    /// The fewest replicas that the in-sync set must have; nil derives that from the deployment.
+    package var minReplicas: Int?
     /// Whether writes in flight are resolved after a failover.
-    package var exactlyOnce = false
-    /// How long replicas may take. After that the write is answered `UNREPLICATED`.
-    package var timeoutMilliseconds: Int64 = 1000
+    package var exactlyOnce = true
+    /// How long replicas may take. After that the write is answered `UNREPLICATED`. Stalled
+    /// replicas get as long as a failover does.
+    package var timeoutMilliseconds: Int64 = 15_000
 
     /// Whether writes wait for the in-sync set, unless their connection chooses otherwise.
-    package var isInSync: Bool { mode == .replicated && replicas == nil && usesInSyncSet }
+    package var isInSync: Bool { mode == .replicated && replicas == .inSync }
     /// Which replicas must confirm a write.
     package var writeRule: Redundancy.WriteRule {
       guard mode == .replicated else { return .count(0) }
-      return replicas.map { .count($0) } ?? (isInSync ? .inSync(minReplicas: minReplicas) : .all)
+      return switch replicas {
+      case .inSync: .inSync(minReplicas: minReplicas)
+      case .all: .all
+      case .count(let count): .count(count)
+      case .connected: .count(0)
+      }
     }
-    /// Whether every acknowledged write is on the replica that a failover would promote.
-    package var survivesFailover: Bool {
-      mode == .replicated && replicas == nil && (!usesInSyncSet || minReplicas > 0)
+    /// Whether every write that this master has acknowledged is on the replica that a failover
+    /// would promote.
+    package func survivesFailover(of master: MasterView) -> Bool {
+      writeRule == .all || isInSync && master.minReplicas(minReplicas) > 0
     }
   }
 

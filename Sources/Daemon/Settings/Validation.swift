@@ -80,9 +80,12 @@ extension Reader {
 
   /// Behind a fixed address, nothing says which replica a failover would promote.
   private mutating func checkDurability() {
-    guard settings.durability.usesInSyncSet else { return }
-    requireTopology(
-      for: "durability.replicas", value: "in-sync", otherwise: "set it to all or a number")
+    let key = "durability.replicas"
+    if settings.durability.replicas == .inSync {
+      requireTopology(for: key, value: "in-sync", otherwise: "set it to connected, all or a number")
+    } else if settings.durability.replicas == .connected, settings.redis.address == nil {
+      complain(about: key, "connected requires redis.address; otherwise set it to in-sync")
+    }
   }
 
   /// An unknown command would silently allow nothing.

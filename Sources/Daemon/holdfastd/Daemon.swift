@@ -35,11 +35,7 @@ struct Daemon {
     Self.logWarnings(of: settings, events)
     let troubles = Troubles()
     let names = NameResolver(note: { events.tell($0, troubles) })
-    for entry in settings.redis.addressMap {
-      names.map(
-        .init(host: entry.announced.host, port: entry.announced.port),
-        to: .init(host: entry.reachable.host, port: entry.reachable.port))
-    }
+    names.map(settings.redis.addressMap)
     for one in wiring.secrets.all {
       one.telling { [key = one.key] in events.tell($0, of: key, troubles) }
     }
@@ -61,7 +57,8 @@ struct Daemon {
       configuration.clusterReport = { clusterReports.continuation.yield($0) }
       return configuration
     }
-    let gateway = try await Gateway(configuration: completed(wiring.gateway), group: relayLoops) {
+    let replay = ReplayWatch(completed(wiring.gateway), user: settings.redis.username)
+    let gateway = try await Gateway(configuration: replay.configuration, group: relayLoops) {
       reports.continuation.yield($0)
     }
     events.pushing { gateway.push($0) }
@@ -93,7 +90,8 @@ struct Daemon {
       onNote: { events.post(JournalEvent($0)) },
       onTimeline: { [live] in
         var timeline = $0
-        timeline.wereWritesReplicated = live.current.durability.survivesFailover
+        timeline.wereWritesReplicated = live.current.durability.survivesFailover(
+          of: gateway.view(ofShard: timeline.shard))
         gateway.record(timeline, nowMilliseconds: TopologyMonitor.nowMilliseconds)
       })
     let listeners = Listeners(gateway, settings, events)
@@ -102,7 +100,7 @@ struct Daemon {
       settings in
       let wiring = try Wiring(settings: settings, secrets: secrets)
       Task { await listeners.renew() }
-      gateway.reconfigure(completed(wiring.gateway))
+      replay.reconfigure(gateway, with: completed(wiring.gateway))
       monitor.reconfigure(waitMilliseconds: wiring.gateway.proxy.waitMilliseconds)
       events.journal.setMinimumPriority(wiring.minimumPriority)
       Self.logWarnings(of: settings, events)
@@ -121,6 +119,7 @@ struct Daemon {
             service: MonitorService(
               monitor: monitor, reports: reports.stream, clusterReports: clusterReports.stream)),
           .init(service: StatusService(daemon: daemon, files: secrets.all)),
+          .init(service: ReplayService(replay, daemon: daemon)),
           .init(service: WatchdogService(gateway: gateway, monitor: monitor)),
           .init(service: HangupService(reloader: reloader)),
           .init(service: ListenerService(listeners: listeners)),

@@ -59,6 +59,12 @@ struct Holdfastd: AsyncParsableCommand {
   @Flag(help: "Validate the configuration, print the effective settings, and exit.")
   var checkConfig = false
 
+  @Flag(
+    help:
+      "Check that this version would accept the settings and the servers, list the defaults that have changed, and exit."
+  )
+  var checkUpgrade = false
+
   func run() async throws {
     let flags = try flags()
     let environment = Self.environment()
@@ -83,10 +89,26 @@ struct Holdfastd: AsyncParsableCommand {
         print("these settings are ok" + (warnings.isEmpty ? "" : ", but see the warnings"))
         return
       }
+      if checkUpgrade { return try await Self.checkUpgrade(live.current) }
       try await Daemon(live: live).run()
+    } catch let exit as ExitCode {
+      throw exit
     } catch {
       try Self.refuse(live.placed(error))
     }
+  }
+
+  private static func checkUpgrade(_ settings: Settings) async throws {
+    let wiring = try Wiring(settings: settings)
+    let changes = settings.changedDefaults
+    if !changes.isEmpty { print("These settings are unset, and had another default in 1.3:") }
+    for (key, old, new) in changes { print("  \(key): \(new) (was \(old))") }
+    guard let problems = await wiring.serverProblems(settings) else {
+      // EX_UNAVAILABLE.
+      try refuse("the settings are ok, but no master answered for the other checks", status: 69)
+    }
+    if !problems.isEmpty { try refuse(problems.joined(separator: "\n")) }
+    print("this version accepts the settings and the servers")
   }
 
   private func flags() throws -> [(key: String, value: String)] {
@@ -123,6 +145,8 @@ struct Holdfastd: AsyncParsableCommand {
   /// Writes the reason to standard error and exits, by default with EX_CONFIG.
   private static func refuse(_ reason: String, status: Int32 = 78) throws -> Never {
     let text = cleanLines(reason).split(separator: "\n").map { "holdfastd: \($0)\n" }.joined()
+    // The reason comes last, also through a pipe.
+    fflush(nil)
     _ = Array(text.utf8).withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }
     throw ExitCode(status)
   }

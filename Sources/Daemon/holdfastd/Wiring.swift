@@ -6,6 +6,7 @@ import Operations
 import Proxy
 import RESP
 import Monitor
+import Resolver
 import Sessions
 import Settings
 import Systemd
@@ -79,7 +80,7 @@ struct Wiring {
     var proxy = settings.gateway.proxy
     proxy.port = settings.tcp.address?.port ?? 0
     proxy.durability = durability(settings.durability)
-    proxy.usesInSyncSet = settings.durability.usesInSyncSet
+    proxy.usesInSyncSet = [.inSync, .connected].contains(settings.durability.replicas)
     proxy.isExactlyOnce = settings.durability.exactlyOnce
     proxy.minReplicas = settings.durability.minReplicas
     proxy.knowsReplicas = settings.redis.address == nil
@@ -104,13 +105,10 @@ struct Wiring {
   }
 
   private static func durability(_ settings: Settings.Durability) -> Durability {
-    switch settings.mode {
-    case .async: .async
-    case .replicated:
-      .replicated(
-        settings.replicas.map { .count($0) } ?? .all,
-        timeoutMilliseconds: settings.timeoutMilliseconds)
-    }
+    guard settings.mode == .replicated else { return .async }
+    let replicas: Durability.Replicas =
+      if case .count(let count) = settings.replicas { .count(count) } else { .all }
+    return .replicated(replicas, timeoutMilliseconds: settings.timeoutMilliseconds)
   }
 
   /// Sets the password that each listener requires.
@@ -134,6 +132,17 @@ struct Wiring {
     switch commands.profile {
     case .safe: Set(commands.open)
     case .permissive: Set(CommandTable.standard.specs.map(\.name))
+    }
+  }
+}
+
+extension NameResolver {
+  /// Applies `redis.addressMap`.
+  func map(_ entries: [Settings.AddressMapping]) {
+    for entry in entries {
+      map(
+        .init(host: entry.announced.host, port: entry.announced.port),
+        to: .init(host: entry.reachable.host, port: entry.reachable.port))
     }
   }
 }

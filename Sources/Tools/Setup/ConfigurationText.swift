@@ -3,7 +3,7 @@ import Doctor
 import Failover
 import Settings
 
-/// Renders the configuration file: the connection settings, the chosen features, and what is kept
+/// Renders the configuration file: the connection settings, the chosen settings, and what is kept
 /// of the previous file.
 struct ConfigurationText {
   /// A setting or a comment, within its sections.
@@ -19,14 +19,12 @@ struct ConfigurationText {
 
   let request: SetupRequest
   let target: Target
-  var features: [Feature] = []
-  /// Settings that belong to no feature.
-  var extras: [(key: String, value: String)] = []
+  var settings: [(key: String, value: String)] = []
   var command = "init"
 
   var yaml: String {
     let kept = request.previous.kept(for: target, request)
-    let added = (features.flatMap(\.settings) + extras).map { setting in
+    let added = settings.map { setting in
       (key: setting.key, value: kept.first { $0.key == setting.key }?.value ?? setting.value)
     }
     let others = kept.filter { entry in !added.contains { $0.key == entry.key } }

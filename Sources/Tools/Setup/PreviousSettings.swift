@@ -34,7 +34,7 @@ struct PreviousSettings: Sendable {
 
   /// Whether the file turns a feature on or off; nil if it does not mention it.
   func isOn(_ feature: Feature) -> Bool? {
-    entries.first { $0.key == feature.key }.map { !$0.isDefault }
+    entries.first { $0.key == feature.key }.map { $0.value != feature.optOut.value }
   }
 
   /// The file's value of a setting, which takes precedence over a feature's.
@@ -49,7 +49,7 @@ struct PreviousSettings: Sendable {
   var replicatedWriteRule: Redundancy.WriteRule {
     var durability = settings.durability
     durability.mode = .replicated
-    if value(of: "durability.replicas") == nil { durability.usesInSyncSet = true }
+    if durability.replicas == .connected { durability.replicas = .inSync }
     return durability.writeRule
   }
 
@@ -61,6 +61,13 @@ struct PreviousSettings: Sendable {
         || hadFailover && !Feature.recommended(for: target.kind).contains(feature)
     }
     var keys = Self.connectionKeys + removed.flatMap(\.settings).map(\.key)
+    keys += request.chosen.filter { isOn($0) == false }.map(\.key)
+    if request.hasSafeRestarts { keys.append("failover.safeRestarts") }
+    if hadFailover, target.kind == .single { keys.append("failover.sessionLeaseMilliseconds") }
+    // The replicas of one kind of deployment cannot be chosen in another.
+    if removed.contains(.durability) || settings.durability.replicas == .connected {
+      keys.append("durability.replicas")
+    }
     if target.namedDatabase != nil { keys.append("redis.database") }
     if request.listen != nil { keys.append("listen.path") }
     var sections = target.usesTLS ? [] : ["sentinel.tls.", "redis.tls."]

@@ -6,7 +6,7 @@ import Proxy
 import Settings
 import Wording
 
-/// The features that `holdfast init` turns on, and what the servers still need for them.
+/// The features of the daemon that `holdfast init` sets up, and what the servers still need for them.
 package struct Recommendation {
   package struct Choice {
     let feature: Feature
@@ -16,47 +16,39 @@ package struct Recommendation {
   }
 
   package let choices: [Choice]
-  /// Explains `failover.onLostSubscription`, unless the previous file has chosen its value.
-  package let subscriberNote: String?
+  /// The settings to write: the features that are not on by default, and the opt-outs.
+  let settings: [(key: String, value: String)]
   /// Shell commands that prepare the servers.
   package private(set) var serverCommands: [String] = []
   /// The pause to expect once the servers are prepared; nil if no failover is possible.
   package private(set) var pause: String?
+  /// Whether a node has started without the guard, and nothing else is known to delay its restart.
+  package private(set) var isGuardMissing = false
   private(set) var warnings: [String] = []
+  /// Why no file may be written for these servers, each with its fix.
+  private(set) var refusals: [String] = []
 
   var features: [Feature] { choices.filter(\.isOn).map(\.feature) }
 
   init(_ surveyed: DeploymentFacts, request: SetupRequest, usesTLS: Bool) {
-    let wanted = request.wantedFeatures(for: surveyed.kind)
-    subscriberNote =
-      request.previous.value(of: "failover.onLostSubscription") != nil
-      ? nil
-      : "Subscribers that may have missed messages are disconnected, so that they notice. Cost: "
-        + "they must reconnect. (failover.onLostSubscription)"
-    choices = Feature.recommended(for: surveyed.kind).map { feature in
-      guard wanted.contains(feature) else {
-        let reason = request.reasonAgainst(feature) ?? feature.option
-        return Choice(feature: feature, isOn: false, text: "\(feature.title): \(reason).")
-      }
-      let kept = feature == .durability ? Self.keptDurability(request.previous) : nil
-      guard let obstacle = Self.obstacle(to: feature, surveyed) else {
-        let usual = "\(feature.title) \(feature.tradeOff(in: surveyed.kind, request.previous))"
-        let text = "\(kept ?? usual) (\(feature.option))"
-        return Choice(feature: feature, isOn: true, text: text)
-      }
-      // A replica that is down for a moment must not cost a running deployment its durability.
-      if request.previous.isOn(feature) == true {
-        let usual = "\(feature.title) stays on, although \(obstacle)."
-        let text = "\(kept ?? usual) (\(feature.option))"
-        return Choice(feature: feature, isOn: true, text: text)
-      }
-      return Choice(feature: feature, isOn: false, text: "\(feature.title): \(obstacle).")
+    choices = Feature.recommended(for: surveyed.kind).map { Self.choice($0, surveyed, request) }
+    let features = choices.filter(\.isOn).map(\.feature)
+    let optOuts = Feature.allCases.filter { feature in
+      let isOffered = Feature.recommended(for: surveyed.kind).contains(feature)
+      return request.declined.contains(feature) && (isOffered || feature == .durability)
+        || isOffered && feature.isDefault && !Self.absentCommands(feature, surveyed).isEmpty
+          && feature.prerequisite == nil && feature != .durability
     }
-    guard surveyed.kind != .single else { return }
+    settings =
+      features.filter { !$0.isDefault }.flatMap(\.settings) + optOuts.map(\.optOut)
+      + (request.hasSafeRestarts ? [("failover.safeRestarts", "true")] : [])
+
     var facts = surveyed
     let previous = request.previous
     facts.waitMilliseconds = previous.settings.gateway.proxy.waitMilliseconds
     facts.sentinelsKnowRenamedCommands = previous.settings.sentinel.knowsRenamedCommands
+    facts.hasSafeRestarts =
+      request.hasSafeRestarts || previous.settings.hasSafeRestarts || request.isForGuard
     facts.usesFastFailover = features.contains(.fastFailover)
     facts.repointsReplicas = features.contains(.repointing)
     facts.avoidsSlowNodes = features.contains(.slowNodes)
@@ -64,28 +56,55 @@ package struct Recommendation {
     facts.writeRule = features.contains(.durability) ? previous.replicatedWriteRule : .count(0)
     facts.isExactlyOnce = features.contains(.exactlyOnce)
 
-    let timeoutWarning = Self.timeoutWarning(facts)
-    warnings = Self.serverWarnings(facts) + [timeoutWarning].compactMap { $0 }
-    let lacksDurability = wanted.contains(.durability) && !features.contains(.durability)
-    if lacksDurability, facts.nodes.contains(where: { $0.failure != nil }) {
-      warnings.append(
-        "Durability is off, so a failover can lose acknowledged writes. Repeat this command with "
-          + "--force once every node is up.")
-    }
+    let timeoutWarning = facts.kind == .single ? nil : Self.timeoutWarning(facts)
     let preparation = ServerPreparation(
       facts, setsTimeout: timeoutWarning != nil, tls: usesTLS ? request.tls : nil,
       map: request.addressMap)
     serverCommands = preparation.commands
+    refusals = facts.refusals
+    guard facts.kind != .single else { return }
+    warnings = Self.serverWarnings(facts) + [timeoutWarning].compactMap { $0 }
+    if let risk = facts.restartWarning {
+      // Turning off fast failover is an explicit choice to do without the hold.
+      if request.wantedFeatures(for: facts.kind).contains(.fastFailover) {
+        refusals.append("\(risk) The option --safe-restarts writes that setting.")
+      } else {
+        warnings.append(risk)
+      }
+    }
+    isGuardMissing = !facts.unguardedNodes.isEmpty
     pause = ExpectedPause(preparation.result).map {
       "\(serverCommands.isEmpty ? "Expect" : "After step 1 below, expect") a pause of \($0.text)."
     }
+  }
+
+  /// The error for ``refusals``.
+  var refusalText: String {
+    let steps =
+      serverCommands.isEmpty
+      ? []
+      : ["Prepare the servers, and repeat this command:"] + serverCommands.map { "  \($0)" }
+    return (["These servers are not safe to use yet, so no file was written."] + refusals + steps)
+      .joined(separator: "\n")
+  }
+
+  private static func choice(_ feature: Feature, _ facts: DeploymentFacts, _ request: SetupRequest)
+    -> Choice
+  {
+    let isChosen = request.chosen.contains(feature) || request.previous.isOn(feature) == true
+    if let reason = request.reasonAgainst(feature) ?? obstacle(to: feature, facts, isChosen) {
+      return Choice(feature: feature, isOn: false, text: "\(feature.title): \(reason).")
+    }
+    let kept = feature == .durability ? keptDurability(request.previous) : nil
+    let usual = "\(feature.title) \(feature.tradeOff(in: facts.kind, request.previous))"
+    return Choice(feature: feature, isOn: true, text: "\(kept ?? usual) (\(feature.option))")
   }
 
   /// Describes durability if a setting of the previous file breaks the usual promise.
   private static func keptDurability(_ previous: PreviousSettings) -> String? {
     func text(_ setting: String, _ effect: String) -> String {
       "Replicated durability keeps the file's durability.\(setting), so \(effect). For the "
-        + "recommended setup, remove that setting and repeat this command."
+        + "default, remove that setting."
     }
     let loss = "a failover can lose acknowledged writes"
     switch previous.replicatedWriteRule {
@@ -95,45 +114,44 @@ package struct Recommendation {
     }
   }
 
-  /// A feature that merely lacks a permission stays on, because it works as soon as that is
-  /// granted. It is left off if it would make writes fail, or lose them.
-  private static func obstacle(to feature: Feature, _ facts: DeploymentFacts) -> String? {
-    if feature == .durability, let obstacle = facts.inSyncObstacle {
-      return facts.syncingReplicas.isEmpty ? obstacle : "\(obstacle) while replicas are syncing"
-    }
-    if feature == .exactlyOnce {
-      if let inherited = obstacle(to: .durability, facts) { return inherited }
-      if facts.nodes.contains(where: { $0.info["redis_version"]?.hasPrefix("6.") == true }) {
-        return "it needs Redis 7.0 or later"
-      }
-      if let obstacle = replayObstacle(facts) { return obstacle }
-    }
-    let deniedPermissions = facts.deniedPermissions(of: feature)
-    let absent =
-      deniedPermissions.absentCommands + (feature == .hostLoss ? absentTrigger(facts) : [])
+  /// Why a feature that nobody has declined is off. One that merely lacks a permission stays on,
+  /// because it works as soon as that is granted.
+  ///
+  /// - Parameter isChosen: Whether an option or the previous file asks for it.
+  private static func obstacle(to feature: Feature, _ facts: DeploymentFacts, _ isChosen: Bool)
+    -> String?
+  {
+    // Durability is never dropped for the operator. Its obstacles are refusals.
+    guard feature != .durability else { return nil }
+    let absent = absentCommands(feature, facts)
     guard absent.isEmpty else {
       return "it needs \(absent.joined(separator: ", ")), which is renamed or disabled"
     }
+    if feature == .exactlyOnce { return stampObstacle(facts) }
+    guard feature == .hostLoss, !isChosen else { return nil }
     let barrier = Feature.barrier(in: facts.kind)
-    guard deniedPermissions.contains(where: { barrier.contains($0.permission) }) else { return nil }
-    return "the ACL does not let Holdfast confirm writes. Prepare the servers as shown below, then "
-      + "repeat this command with --force"
-  }
-
-  private static func replayObstacle(_ facts: DeploymentFacts) -> String? {
-    let replays: [TransactionReplay] = facts.nodes.map(\.transactionReplay)
-    if replays.contains(.skipped) {
-      return "a restart would lose its writes, because Redis' default user may not replay them. "
-        + "Prepare the servers as shown below, then repeat this command with --force"
+    if facts.deniedPermissions(of: feature).contains(where: { barrier.contains($0.permission) }) {
+      return "the ACL does not let Holdfast confirm writes"
     }
-    guard replays.contains(.unknown) else { return nil }
-    return "a restart loses its writes unless Redis' default user may replay them. To check that, "
-      + "grant Holdfast's user +acl|dryrun, then repeat this command with --force"
+    return facts.isHoldfastOnlyClient
+      ? nil
+      : "the master may have other clients, which would lose writes whenever a short outage causes "
+        + "a failover. `holdfast doctor` offers it once all apps use Holdfast (--host-loss)"
   }
 
-  /// Host loss detection requires fast failover.
-  private static func absentTrigger(_ facts: DeploymentFacts) -> [String] {
-    facts.deniedPermissions(of: .fastFailover).absentCommands
+  /// The daemon checks this itself, so it needs no setting.
+  private static func stampObstacle(_ facts: DeploymentFacts) -> String? {
+    if facts.nodes.contains(where: { $0.info["redis_version"]?.hasPrefix("6.") == true }) {
+      return "it needs Redis 7.0 or later"
+    }
+    guard facts.nodes.contains(where: { $0.transactionReplay != .complete }) else { return nil }
+    return "a restart loses its writes unless Redis' default user may replay them. It starts once "
+      + "Holdfast's user has +acl|dryrun to check that"
+  }
+
+  private static func absentCommands(_ feature: Feature, _ facts: DeploymentFacts) -> [String] {
+    let needed = [feature] + (feature == .hostLoss ? [.fastFailover] : [])
+    return needed.flatMap(facts.deniedPermissions).absentCommands
   }
 
   private static func timeoutWarning(_ facts: DeploymentFacts) -> String? {
@@ -163,11 +181,10 @@ package struct Recommendation {
         "Holdfast's ACL user cannot run \(denied.withoutDuplicates.joined(separator: ", ")). "
           + "Grant the permissions as shown below.")
     }
-    if let warning = TransactionReplay.warning(about: facts.nodes) { warnings.append(warning) }
     if !facts.syncingReplicas.isEmpty {
       warnings.append(
         "These replicas have not finished syncing: \(facts.syncingReplicas.joined(separator: ", ")). "
-          + "Check their logs, and repeat this command with --force once they have.")
+          + "Check their logs.")
     } else if facts.promotableReplicaCountMin == 0 {
       warnings.append(
         "\(facts.cluster == nil ? "The master" : "A shard") has no connected replica that can be "
@@ -185,7 +202,9 @@ extension SetupRequest {
 
   fileprivate func reasonAgainst(_ feature: Feature) -> String? {
     if declined.contains(feature) { return feature.option }
-    if previous.isOn(feature) == false { return "the file turns off \(feature.key)" }
+    if previous.isOn(feature) == false, !chosen.contains(feature) {
+      return "the file turns off \(feature.key)"
+    }
     return feature.prerequisite.flatMap(reasonAgainst)
   }
 }
@@ -222,11 +241,6 @@ extension Feature {
       ? ""
       : " With failover.slowReads: fail, a read or script that may have hung the master gets "
         + "UNCERTAIN instead of a retry."
-    let sessionLease: String =
-      previous.value(of: "failover.sessionLeaseMilliseconds") == "0"
-      ? ""
-      : " With failover.sessionLeaseMilliseconds, native sessions stop while no other server "
-        + "confirms the master."
     let silence: Int64 = previous.hostLossMilliseconds
     return switch self {
     case .fastFailover:
@@ -236,13 +250,12 @@ extension Feature {
     case .hostLoss:
       "replaces a master whose host is silent for \(silence) ms. Cost: a network outage or VM "
         + "pause of that length causes a failover, and every app host needs this setting."
-        + slowReads + sessionLease
+        + slowReads
     case .slowNodes:
       "stops waiting for a slow replica, and replaces a slow master. Cost: writes have one copy "
         + "fewer meanwhile, and every app host needs this setting."
     case .durability:
-      "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas, and "
-        + "writes stop while no replica is in sync."
+      "keeps acknowledged writes when a node fails. Cost: each write waits for the replicas."
     case .exactlyOnce:
       "retries the writes that a failover has discarded, and never runs one twice. Cost: "
         + "more CPU for writes, and the key \(stamps)."

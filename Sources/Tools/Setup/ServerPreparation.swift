@@ -3,7 +3,7 @@ import Doctor
 import Failover
 import Wording
 
-/// The `redis-cli` commands that give the servers the recommended timeout and missing permissions.
+/// The `redis-cli` commands that give the servers the recommended settings and missing permissions.
 struct ServerPreparation {
   private(set) var commands: [String] = []
   /// The deployment after these commands.
@@ -59,6 +59,13 @@ struct ServerPreparation {
     if !rules.isEmpty {
       changes.append(["ACL", "SETUSER", server.info["acl-user"] ?? "default"] + rules)
       prepared.deniedPermissions.removeAll { $0.cause != .absent }
+    }
+    if result.usesFastFailover,
+      result.exposedNodes.contains(where: { $0.address == server.address })
+    {
+      changes += ResyncDelay.changes(to: server.settings).map {
+        ["CONFIG", "SET", $0.name, $0.value]
+      }
     }
     if server.transactionReplay == .skipped { changes.append(TransactionReplay.fix) }
     // `SENTINEL SET` saves the configuration itself.

@@ -59,12 +59,19 @@ package struct SetupRequest: Sendable {
   package var replacesConfiguration = false
   /// The recommended features to leave off.
   package var declined: Set<Feature> = []
+  /// The features to turn on, even if `init` would not.
+  package var chosen: Set<Feature> = []
+  /// Whether the Redis hosts are guarded, or delay their restarts.
+  package var hasSafeRestarts = false
 
   /// `redis.addressMap` of the file that is replaced.
   var addressMap = AddressMap()
   var previous = PreviousSettings()
 
   package init(addresses: [String]) { self.addresses = addresses }
+
+  /// Whether the file is a guard's.
+  var isForGuard: Bool { GuardDropIn.isSettingsFile(absolutePath(output)) }
 
   func login(_ role: Role) -> Login { role == .sentinel ? sentinel : redis }
 

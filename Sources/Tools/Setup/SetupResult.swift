@@ -54,9 +54,9 @@ extension SetupRequest {
       (discovery, facts) = try await examine { _ in }
     }
     let recommendation = Recommendation(facts, request: self, usesTLS: discovery.target.usesTLS)
+    guard recommendation.refusals.isEmpty else { throw SetupError(recommendation.refusalText) }
     let text = ConfigurationText(
-      request: self, target: discovery.target, features: recommendation.features,
-      extras: Feature.commonSettings
+      request: self, target: discovery.target, settings: recommendation.settings
     ).yaml
     let backup = try file.write(text) { temporary in
       let isService = usesCredential(.sentinel) || usesCredential(.redis)
@@ -94,7 +94,7 @@ extension SetupRequest {
 
   /// False for a guard's file, which Redis' user reads and `holdfast guard install` checks.
   private var isForService: Bool {
-    listen == nil && !GuardDropIn.isSettingsFile(absolutePath(output))
+    listen == nil && !isForGuard
   }
 
   var sandboxWarnings: [String] {

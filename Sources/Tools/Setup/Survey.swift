@@ -88,6 +88,7 @@ struct Survey: Sendable {
       } else {
         try await collector.readNode(isCluster: target.isCluster)
         try await collector.readCommands()
+        if target.kind != .single { await collector.readDirectClients() }
         try await collector.readReplicationLogin(at: peers, prober.askAnonymously)
       }
       try await collector.readDenied(of: permissions, isSentinel: isSentinel)
@@ -110,7 +111,7 @@ extension DeploymentFacts {
   var isForming: Bool {
     let uptimes: [Int] = (sentinels + nodes).compactMap { Int($0.info["uptime_in_seconds"] ?? "") }
     guard kind == .sentinel, let uptime = uptimes.min() else { return false }
-    let lacksServers = sentinels.count < 3 || nodes.count <= Feature.durabilityReplicasMin
+    let lacksServers = sentinels.count < 3 || nodes.count < 3
     return !isolatedSentinels.isEmpty && uptime < Self.formingSeconds
       || lacksServers && uptime < Self.connectingSeconds
   }

@@ -20,7 +20,7 @@ struct ClusterCrashSeriesTests {
     // Redis would move another shard's spare replica to the new master while that has none.
     options.extraConfiguration = ["cluster-migration-barrier 9"]
     let arguments = setting("failover.fastFailover=true", "durability.mode=replicated")
-    try await ClusterRig.with(options, setup: .builtInDefaults, arguments: arguments) { rig in
+    try await ClusterRig.with(options, setup: .optedOut, arguments: arguments) { rig in
       try await rig.withDaemons(Self.daemonCount) { rigs in
         try await Self.crashUnderLoad(rig.cluster, daemons: rigs.map(\.daemon))
       }

@@ -8,7 +8,7 @@ import Testing
 struct ClusterFailoverTests {
   @Test("The cluster replaces a dead master and a frozen one by itself")
   func automaticFailover() async throws {
-    try await ClusterRig.with(RedisCluster.Options(), setup: .builtInDefaults) { rig in
+    try await ClusterRig.with(RedisCluster.Options(), setup: .optedOut) { rig in
       try await Self.killWithoutFastFailover(rig, rig.shards[0])
       try await Self.freezeAndWake(rig, rig.shards[1])
     }
@@ -16,7 +16,7 @@ struct ClusterFailoverTests {
 
   @Test("A frozen master that wakes just before or after the promotion loses no write")
   func earlyWake() async throws {
-    try await ClusterRig.with(RedisCluster.Options(), setup: .builtInDefaults) { rig in
+    try await ClusterRig.with(RedisCluster.Options(), setup: .optedOut) { rig in
       for (shard, wake) in zip(rig.shards, RedisCluster.Wake.allCases) {
         try await rig.underLoad("\(wake)", slot: shard.slot(), failedShard: shard) { _ in
           try await rig.cluster.freezeMaster(of: shard, until: wake)

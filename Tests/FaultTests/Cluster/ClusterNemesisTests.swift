@@ -75,8 +75,8 @@ private struct ClusterNemesis: Sendable {
 
   func run() async throws {
     let arguments = setting("failover.fastFailover=\(isFastFailover)")
-    try await ClusterRig.with(RedisCluster.Options(), setup: .builtInDefaults, arguments: arguments)
-    { steady in
+    try await ClusterRig.with(RedisCluster.Options(), setup: .optedOut, arguments: arguments) {
+      steady in
       try await steady.withAnotherDaemon(arguments: arguments) { disturbed in
         try await run(steady: steady.daemon, disturbed: disturbed.daemon, on: steady.cluster)
       }

@@ -40,14 +40,14 @@ struct CombinedFaultTests {
     try await check(Scenario(seed: seed, mode: mode))
   }
 
-  // MARK: Variations
+  // MARK: The defaults
 
   @Test(arguments: TestRun.seeds([2, 5, 9, 10])) func sentinel(seed: UInt64) async throws {
-    try await check(Scenario(seed: seed, mode: .sentinel, setup: .drawn()))
+    try await check(Scenario(seed: seed, mode: .sentinel, setup: .defaults))
   }
 
   @Test(arguments: TestRun.seeds([6, 9, 21, 28, 33])) func cluster(seed: UInt64) async throws {
-    try await check(Scenario(seed: seed, mode: .cluster, setup: .drawn()))
+    try await check(Scenario(seed: seed, mode: .cluster, setup: .defaults))
   }
 
   @Test(.longTier, arguments: modes, TestRun.seeds([9]))
@@ -61,7 +61,7 @@ struct CombinedFaultTests {
   }
 
   @Test(arguments: TestRun.seeds([3, 7])) func address(seed: UInt64) async throws {
-    try await check(Scenario(seed: seed, mode: .address, setup: .drawn()))
+    try await check(Scenario(seed: seed, mode: .address, setup: .defaults))
   }
 
   @Test(
@@ -71,6 +71,7 @@ struct CombinedFaultTests {
     let end = ContinuousClock.now + (try #require(Self.explorationTime))
     var seed = TestRun.newSeed()
     repeat {
+      try await check(Scenario(seed: seed, mode: mode, setup: .defaults))
       try await check(Scenario(seed: seed, mode: mode, setup: .drawn()))
       if mode != .address {
         try await check(Scenario(seed: seed, mode: mode))

@@ -113,17 +113,16 @@ extension Scenario.Settings {
       "failover.onLostSubscription=\(closesSubscribers ? "close" : "restore")",
       "failover.sessionLeaseMilliseconds=\(sessionLeaseMilliseconds)",
       "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
-    if durability != .async {
-      // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.
-      let timeout = max(1500, durabilityTimeoutMilliseconds)
-      arguments += setting(
-        "durability.mode=replicated", "durability.timeoutMilliseconds=\(timeout)")
-    }
+    // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.
+    arguments += setting(
+      "replay=\(replay)",
+      "durability.timeoutMilliseconds=\(max(1500, durabilityTimeoutMilliseconds))")
     switch durability {
-    case .async, .allReplicas: break
+    case _ where derivesDurability: break
+    case .async: arguments += setting("durability.mode=async")
+    case .allReplicas: arguments += setting("durability.replicas=all")
     case .oneReplica: arguments += setting("durability.replicas=1")
-    case .inSync(let count):
-      arguments += setting("durability.replicas=in-sync", "durability.minReplicas=\(count)")
+    case .inSync(let count): arguments += setting("durability.minReplicas=\(count)")
     }
     switch rewrites {
     case .none: break

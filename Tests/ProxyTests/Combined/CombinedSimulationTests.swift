@@ -34,7 +34,15 @@ import Testing
     }
   }
 
-  // MARK: Variations
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster])
+  func defaults(mode: Scenario.Mode) async {
+    for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 66 : 11)), exploring: 500) {
+      await Task.yield()
+      _ = simulate(Scenario(seed: seed, mode: mode, setup: .defaults))
+    }
+  }
+
+  // MARK: Combined opt-outs
 
   @Test func sentinel() async {
     await simulate(

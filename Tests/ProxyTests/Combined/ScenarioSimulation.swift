@@ -219,7 +219,7 @@ extension ProxyConfiguration {
   fileprivate mutating func apply(_ settings: Scenario.Settings) {
     waitMilliseconds = settings.waitMilliseconds
     sparesMax = 2
-    isExactlyOnce = settings.isExactlyOnce
+    (isExactlyOnce, replay) = (settings.isExactlyOnce, settings.replay)
     retriesSlowReads = settings.retriesSlowReads
     closesSubscribers = settings.closesSubscribers
     sessionLeaseMilliseconds = settings.sessionLeaseMilliseconds
@@ -232,7 +232,7 @@ extension ProxyConfiguration {
       case .oneReplica: .replicated(.count(1), timeoutMilliseconds: timeout)
       }
     if case .inSync(let count) = settings.durability {
-      (usesInSyncSet, minReplicas) = (true, count)
+      (usesInSyncSet, minReplicas) = (true, settings.derivesDurability ? nil : count)
     }
     guard settings.rewrites != .none else { return }
     let prefixes = [Array(AppCommand.rewrittenPrefix.utf8)]

@@ -10,7 +10,7 @@ import TestSupport
 /// The real lock table, connected to a worker as in the daemon.
 final class SimulatedLocks {
   private let rig: Rig
-  private let minReplicas: Int
+  private let minReplicas: Int?
   private var locks: LockTable
   private var random: SeededGenerator
   private var actions: [Action] = []
@@ -68,6 +68,6 @@ final class SimulatedLocks {
   }
 
   private func allowsLocks(_ view: MasterView) -> Bool {
-    view.allowsLocks && view.hasReplicas(atLeast: minReplicas)
+    view.allowsLocks && view.hasReplicas(atLeast: view.minReplicas(minReplicas))
   }
 }

@@ -40,7 +40,7 @@ package final class Daemon: Sendable {
     var target: [String] = []
     if !topology.sentinels.isEmpty {
       target = ["--sentinels", topology.sentinelList, "--master", topology.options.masterName]
-      target += setup.arguments(for: .sentinel, replicas: topology.options.replicas)
+      target += setup.arguments
     }
     return try await start(
       arguments: target + arguments, configuration: configuration, environment: environment,
@@ -52,9 +52,8 @@ package final class Daemon: Sendable {
     for cluster: RedisCluster, setup: DaemonSetup = .recommended, arguments: [String] = [],
     environment: [String: String] = [:], executable: String? = nil
   ) async throws -> Daemon {
-    let features = setup.arguments(for: .cluster, replicas: cluster.options.replicasPerMaster)
-    return try await start(
-      arguments: ["--cluster", cluster.addressList] + features + arguments,
+    try await start(
+      arguments: ["--cluster", cluster.addressList] + setup.arguments + arguments,
       environment: environment,
       executable: executable)
   }

@@ -1,26 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 
-/// The features that a daemon in the lab uses: those that `holdfast init` turns on, or fewer.
+/// The settings of a daemon in the lab, besides its servers' addresses.
 package struct DaemonSetup: Sendable {
-  private let declined: Set<Feature>
+  private let settings: [(key: String, value: String)]
 
-  package static let recommended = Self(declined: [])
-  /// No feature: writes are asynchronous, and only the servers start a failover.
-  package static let builtInDefaults = Self(declined: Set(Feature.allCases))
-  package static let withoutDurability = Self(declined: [.durability])
-  package static let withoutFastFailover = Self(declined: [.fastFailover])
+  package static let onlyAddresses = Self(settings: [])
+  /// What `holdfast generate` writes.
+  package static let recommended = Self(declining: [])
+  package static let withoutDurability = Self(declining: [.durability])
+  package static let withoutFastFailover = Self(declining: [.fastFailover])
+  /// Every opt-out: writes are asynchronous, and only the servers start a failover.
+  package static let optedOut = Self(
+    settings: Self(declining: Set(Feature.allCases)).settings + [
+      ("failover.sessionLeaseMilliseconds", "0"), ("failover.onLostSubscription", "restore"),
+      ("replay", "standard"), ("durability.replicas", "all"),
+      ("durability.timeoutMilliseconds", "1000"),
+    ])
 
-  /// The settings as `key=value`.
-  package func settings(for kind: DeploymentKind, replicas: Int) -> [String] {
-    let omitted = declined.union(replicas < Feature.durabilityReplicasMin ? [.durability] : [])
-    return Feature.recommended(for: kind)
-      .filter { !$0.isOff(without: omitted) }
-      .flatMap(\.settings).map { "\($0.key)=\($0.value)" }
-  }
+  var arguments: [String] { settings.flatMap { ["--set", "\($0.key)=\($0.value)"] } }
+}
 
-  func arguments(for kind: DeploymentKind, replicas: Int) -> [String] {
-    settings(for: kind, replicas: replicas).flatMap { ["--set", $0] }
+extension DaemonSetup {
+  /// A node of the lab restarts only when a test says so.
+  private init(declining declined: Set<Feature>) {
+    let features = Feature.allCases.flatMap { feature in
+      feature.isOff(without: declined)
+        ? [feature.optOut] : feature.isDefault ? [] : feature.settings
+    }
+    self.init(settings: features + [("failover.safeRestarts", "true")])
   }
 }
 

@@ -1,45 +1,57 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import Failover
 import Foundation
 import Gateway
 import Proxy
 import Settings
 import TestSupport
 
-private let daemonDefaults = Settings()
-
 extension Scenario.Settings {
-  /// What `holdfast init` writes, in front of servers that run the example files.
+  /// What `holdfast generate` writes, in front of servers that run the example files.
   static func recommended(for mode: Scenario.Mode, without omitted: [Feature] = []) -> Self {
     let file = mode == .cluster ? "redis-cluster" : "redis"
     var settings = Self(
       replicas: 2, minReplicasToWrite: Int(example("min-replicas-to-write", in: file) ?? 0),
-      waitMilliseconds: daemonDefaults.gateway.proxy.waitMilliseconds,
-      durabilityTimeoutMilliseconds: daemonDefaults.durability.timeoutMilliseconds)
-    for feature in Feature.recommended(for: mode.kind) where !omitted.contains(feature) {
-      for (key, value) in feature.settings { settings.apply(key, value) }
-    }
-    for (key, value) in Feature.commonSettings { settings.apply(key, value) }
+      waitMilliseconds: Settings().gateway.proxy.waitMilliseconds)
+    let features = Feature.recommended(for: mode.kind).filter { !$0.isDefault }
+    settings.apply(
+      features.filter { !omitted.contains($0) }.flatMap(\.settings) + omitted.map(\.optOut), mode)
     return settings
   }
 
-  private mutating func apply(_ key: String, _ value: String) {
-    switch (key, value, Int64(value)) {
-    case (Feature.fastFailover.key, "true", _): usesFastFailover = true
-    case (Feature.repointing.key, "true", _): repointsReplicas = true
-    case (Feature.hostLoss.key, _, let limit?): hostLossMilliseconds = limit
-    case (Feature.slowNodes.key, "true", _): avoidsSlowNodes = true
-    case (Feature.exactlyOnce.key, "true", _): isExactlyOnce = true
-    case ("failover.onLostSubscription", "close", _): closesSubscribers = true
-    case ("failover.slowReads", "fail", _): retriesSlowReads = false
-    case ("failover.sessionLeaseMilliseconds", _, let length?): sessionLeaseMilliseconds = length
-    case (Feature.durability.key, "replicated", _): durability = .allReplicas
-    case ("durability.replicas", "in-sync", _) where durability != .async:
-      durability = .inSync(minReplicas: daemonDefaults.durability.minReplicas)
-    case ("durability.timeoutMilliseconds", _, let timeout?):
-      durabilityTimeoutMilliseconds = timeout
-    default: preconditionFailure("add the recommended \(key): \(value) to Scenario.Settings")
-    }
+  /// The daemon's defaults, and for most seeds one opt-out.
+  mutating func useDefaults(_ mode: Scenario.Mode, seed: UInt64) {
+    let optOuts: [[(key: String, value: String)]] =
+      [[], [], [], [], [("failover.onLostSubscription", "restore")], [("replay", "standard")]]
+      + [[("failover.sessionLeaseMilliseconds", "0")]]
+      + Feature.allCases.filter(\.isDefault).map { [$0.optOut] }
+    apply(optOuts[Int(seed % UInt64(optOuts.count))], mode)
+  }
+
+  /// Takes the settings that the daemon's own parser makes of these.
+  private mutating func apply(_ flags: [(key: String, value: String)], _ mode: Scenario.Mode) {
+    let servers: [(key: String, value: String)] =
+      switch mode {
+      case .address: [("redis.address", "r")]
+      case .sentinel: [("sentinel.addresses", "s"), ("sentinel.master", "m")]
+      case .cluster: [("cluster.addresses", "c")]
+      }
+    guard
+      let daemon = try? Settings.load(file: "/dev/null", environment: [:], flags: servers + flags)
+    else { preconditionFailure("the daemon rejects \(flags)") }
+    let proxy = daemon.gateway.proxy
+    usesFastFailover = daemon.fastFailover != .never
+    repointsReplicas = daemon.repointsReplicas && mode == .sentinel
+    (hostLossMilliseconds, avoidsSlowNodes) = (daemon.hostLossMilliseconds, daemon.avoidsSlowNodes)
+    (closesSubscribers, retriesSlowReads) = (proxy.closesSubscribers, proxy.retriesSlowReads)
+    (sessionLeaseMilliseconds, replay) = (proxy.sessionLeaseMilliseconds, proxy.replay)
+    isExactlyOnce = daemon.durability.exactlyOnce
+    durabilityTimeoutMilliseconds = daemon.durability.timeoutMilliseconds
+    derivesDurability = daemon.durability.mode == .replicated
+    durability =
+      daemon.durability.isInSync
+      ? .inSync(minReplicas: Redundancy.minReplicas(listed: replicas)) : .async
   }
 }
 

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
+import Proxy
 import TestSupport
 
 extension Scenario {
   /// Where a scenario's settings come from.
   package enum Setup: Sendable {
     case recommended
+    /// The daemon's defaults with at most one opt-out, on servers that the seed selects.
+    case defaults
     /// A variation that the seed selects. The options draw nothing, so a seed keeps its faults.
     case drawn(usesInSyncSet: Bool = false, detectsHostLoss: Bool = false)
   }
@@ -37,6 +40,9 @@ extension Scenario {
     package let replicas: Int
     package let minReplicasToWrite: Int
     package internal(set) var durability = Durability.async
+    /// Whether the daemon must derive its replicas from the deployment, and so is not told them.
+    package internal(set) var derivesDurability = false
+    package internal(set) var replay = ProxyConfiguration.ReplayPolicy.standard
     package internal(set) var rewrites = Rewrites.none
     package let waitMilliseconds: Int64
     package internal(set) var durabilityTimeoutMilliseconds: Int64 = 500

@@ -39,6 +39,7 @@ package struct Scenario: Sendable, CustomStringConvertible {
     var settings = Settings.drawn(mode, &random)
     switch setup {
     case .recommended: settings = .recommended(for: mode)
+    case .defaults: settings.useDefaults(mode, seed: seed)
     case .drawn(let usesInSyncSet, let detectsHostLoss):
       settings.closesSubscribers = !seed.isMultiple(of: 2)
       if usesInSyncSet { settings.useInSyncSet(seed: seed) }

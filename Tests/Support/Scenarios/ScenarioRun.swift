@@ -38,8 +38,6 @@ package struct ScenarioRun: Sendable {
   package var statusSamples: [StatusSample] = []
   /// The numbers that each of the traffic's keys holds after the run.
   private(set) var data: [String: [Int]] = [:]
-  /// The sessions' keys that hold a tombstone after the run.
-  private(set) var tombstones: Set<String> = []
   /// The keys that stayed on the source while their slot was open.
   package var unmovedKeys: Set<String> = []
 
@@ -55,7 +53,6 @@ package struct ScenarioRun: Sendable {
   /// Records a key's final value: numbers that are separated by commas, or a lock.
   package mutating func record(_ value: String, of key: String) {
     guard !value.hasPrefix("freed:") else { return }
-    if value.hasSuffix(":gone") { tombstones.insert(key) }
     data[key] = value.split(separator: ":").last?.split(separator: ",").compactMap { Int($0) }
   }
 

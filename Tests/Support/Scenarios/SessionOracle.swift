@@ -10,10 +10,6 @@ extension ScenarioRun {
       return [Finding(.wrongResult, "the session has the data \(stored)", login)]
     }
     guard let logout = commands.dropFirst().first, logout.effect != .notExecuted else {
-      // A logout can reach its deadline after it has written the tombstone.
-      if commands.dropFirst().contains(where: hasTimedOut), tombstones.contains(login.command.key) {
-        return []
-      }
       return stored == nil && mustSurvive(login) ? [Finding(.lostSession, "at the end", login)] : []
     }
     let reply = logout.replies.last?.elements

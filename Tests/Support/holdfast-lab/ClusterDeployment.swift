@@ -45,12 +45,8 @@ final class ClusterDeployment: Deployment {
     ]
   }
 
-  var settings: [String] {
-    DaemonSetup.recommended.settings(for: .cluster, replicas: Self.options.replicasPerMaster)
-  }
-
   func startDaemon(_ program: String) async throws -> Daemon {
-    try await Daemon.start(for: cluster, executable: program)
+    try await Daemon.start(for: cluster, setup: .onlyAddresses, executable: program)
   }
 
   func master() async throws -> Node {

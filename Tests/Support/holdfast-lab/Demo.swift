@@ -28,9 +28,7 @@ struct Demo: Sendable {
   }
 
   private func run(on lab: some Deployment, program: String, once: Bool) async throws -> Bool {
-    terminal.say(
-      "Starting holdfastd with the recommended setup, as 'holdfast init' writes it:", .step)
-    for setting in lab.settings { terminal.say("  \(setting)") }
+    terminal.say("Starting holdfastd with only the servers' addresses.", .step)
     let daemon = try await lab.startDaemon(program)
     do {
       let passed = try await killMaster(lab, daemon)

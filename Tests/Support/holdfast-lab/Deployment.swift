@@ -14,8 +14,6 @@ protocol Deployment: Sendable {
   var nodes: [Node] { get }
   /// Commands for this topology, suggested while the demo keeps running.
   var commandsToTry: [String] { get }
-  /// The daemon's settings, as `key=value`.
-  var settings: [String] { get }
 
   func startDaemon(_ program: String) async throws -> Daemon
   /// A current master, to be killed.

@@ -34,12 +34,8 @@ struct SentinelDeployment: Deployment {
     ["holdfast failovers", "holdfast doctor", "holdfast switchover --yes"]
   }
 
-  var settings: [String] {
-    DaemonSetup.recommended.settings(for: .sentinel, replicas: lab.options.replicas)
-  }
-
   func startDaemon(_ program: String) async throws -> Daemon {
-    try await Daemon.start(for: lab, executable: program)
+    try await Daemon.start(for: lab, setup: .onlyAddresses, executable: program)
   }
 
   func master() async throws -> Node { try await lab.currentMaster() }

@@ -13,9 +13,19 @@ package enum Redundancy: Sendable, Equatable {
   package enum WriteRule: Sendable, Equatable {
     /// Any replicas; 0 for asynchronous durability.
     case count(Int)
-    case inSync(minReplicas: Int)
+    /// Nil stands for ``Redundancy/minReplicas(listed:)``.
+    case inSync(minReplicas: Int?)
     case all
+
+    /// Whether one fault loses no acknowledged write, and needs no operator.
+    package var isProtective: Bool {
+      if case .inSync(let count) = self { count != 0 } else { false }
+    }
   }
+
+  /// The fewest replicas that must have a write, if the servers list this many promotable ones.
+  /// With a single replica, requiring it would let one fault stop writes for good.
+  package static func minReplicas(listed count: Int) -> Int { count > 1 ? 1 : 0 }
 
   /// Servers on loopback are a rehearsal, in which each process stands for a host.
   package static func host(of address: NodeAddress) -> String {
@@ -30,7 +40,7 @@ package enum Redundancy: Sendable, Equatable {
     risks += [layout.voterRisk(host), layout.electionRisk(rule), layout.slowNodeRisk]
     if let risk = risks.compactMap({ $0 }).first {
       self = risk
-    } else if case .inSync(minReplicas: 1...) = rule {
+    } else if rule.isProtective {
       self = .protected
     } else {
       self = .lossy
@@ -168,17 +178,10 @@ extension ServerLayout.Shard {
       )
     case .count(let count):
       if left.count < count { return shortage("durability.replicas", count) }
-    case .inSync(let count):
-      let priorities = left.map(\.priority).filter { $0 > 0 }
-      if priorities.count < count { return shortage("durability.minReplicas", count) }
-      // See `ReplicaRoster.isExempt`.
-      if let best = priorities.first,
-        replicas.contains(where: { isLost($0.address) && (1..<best).contains($0.priority) })
-      {
-        return (
-          "stop writes, which wait for the replica that Sentinel prefers",
-          "Give all promotable nodes the same replica-priority."
-        )
+    case .inSync(let configured):
+      let count = configured ?? Redundancy.minReplicas(listed: replicas.count { $0.priority > 0 })
+      if left.count(where: { $0.priority > 0 }) < count {
+        return shortage("durability.minReplicas", count)
       }
     }
     return left.count < minReplicasToWrite

@@ -48,6 +48,16 @@ extension MasterView {
     replicaCount > 0 || roster?.mayHavePromotable ?? (shardReplicas == nil)
   }
 
+  /// The fewest replicas that must have an in-sync write.
+  ///
+  /// - Parameter configured: `durability.minReplicas`; nil derives it from the deployment.
+  package func minReplicas(_ configured: Int?) -> Int {
+    configured ?? Redundancy.minReplicas(listed: listedReplicaCount ?? .max)
+  }
+
+  /// How many promotable replicas the servers list, dead or alive; nil if that is not known.
+  package var listedReplicaCount: Int? { roster?.listedCount ?? shardReplicas?.listedCount }
+
   /// Whether the servers consider a promotable replica to be up, even if it has lost its master.
   package var hasFailoverCandidate: Bool {
     (roster?.availableCount ?? shardReplicas?.availableCount ?? 0) > 0

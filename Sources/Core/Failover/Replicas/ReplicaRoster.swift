@@ -16,6 +16,10 @@
 /// - It lags, and the sentinels have recorded another replica as ahead.
 /// - It is in a full resync or was the master, and reports no higher offset than the others.
 ///
+/// A replica that Sentinel would prefer to every holder of the write, such as the only one, is left
+/// out only if it is down or not replicating, and a majority of the sentinels reaches the master.
+/// No failover is pending then, so a loss takes a second fault.
+///
 /// That needs replies from a majority of the sentinels. If three still list a fourth that was
 /// replaced, two are enough, provided that the daemon was running while all three were up.
 package struct ReplicaRoster: Sendable, Equatable {
@@ -78,6 +82,9 @@ package struct ReplicaRoster: Sendable, Equatable {
   /// After a planned failover, the previous master is not a replica yet.
   var isFormerMasterJoining: Bool
   var evidence: Evidence
+  /// Whether a majority of the sentinels reaches the master. A replica also loses its link when the
+  /// master is the one that is cut off.
+  var isMasterUp = true
   /// The replicas that have reported a missing, broken or indirect link to this host.
   var detached: [NodeAddress: Rank] = [:]
   /// The nodes that are slow or stalled, if they are avoided.
@@ -88,6 +95,15 @@ package struct ReplicaRoster: Sendable, Equatable {
     lists.map { list in
       list.unidentifiedCount + list.members.count { $0.priority > 0 && !$0.isDown && !$0.isEmpty }
     }.max() ?? 0
+  }
+
+  /// How many promotable replicas a sentinel lists, dead or alive. Nil if only a minority has
+  /// answered and lists none, as a new sentinel does.
+  var listedCount: Int? {
+    var lists = lists
+    if case .outdated(let others) = evidence { lists += others }
+    let count = lists.map { $0.unidentifiedCount + $0.members.count { $0.priority > 0 } }.max() ?? 0
+    return count == 0 && evidence == .minority ? nil : count
   }
 
   /// How many replicas a sentinel could promote now.
@@ -146,12 +162,7 @@ package struct ReplicaRoster: Sendable, Equatable {
   }
 
   /// False only if the last lists of a majority have no replica that could be promoted.
-  var mayHavePromotable: Bool {
-    var lists = lists
-    if case .outdated(let others) = evidence { lists += others }
-    return evidence == .minority
-      || lists.contains { $0.unidentifiedCount > 0 || $0.members.contains { $0.priority > 0 } }
-  }
+  var mayHavePromotable: Bool { listedCount != 0 }
 
   /// Which replicas that Sentinel could promote have reached `offset`, and which ones need to.
   package func coverage(
@@ -220,14 +231,14 @@ package struct ReplicaRoster: Sendable, Equatable {
     case .outOfSync:
       guard evidence != .minority else { return false }
       if isAbsent || member.isUnreachable && connection == nil {
-        return !rivals.isEmpty || holders.isEmpty
+        return !rivals.isEmpty || evidence == .current && isMasterUp
       }
       guard evidence == .current else { return false }
       if member.isLost, !rivals.isEmpty { return true }
       // A replica that has disconnected may have been promoted.
       if isSlow(member), connection != nil, !rivals.allSatisfy(isSlow) { return true }
       // No replica has the write, so the order does not matter. The caller decides if that will do.
-      if holders.isEmpty { return !member.isLinked && connection?.offset == nil }
+      if holders.isEmpty { return isMasterUp && !member.isLinked && connection?.offset == nil }
       return rivals.contains { member.isBehind($0, connected) }
         || member.addresses.contains {
           isDetached($0, recordedOffset: member.offset, behind: rivals, connected)

@@ -11,7 +11,8 @@
 /// masters confirms that it was not promoted. A slow one is left out while it stays connected.
 ///
 /// A host with most of the masters can hold an election alone when it is cut off, and its replica
-/// then has no rival. So writes wait for that replica, unless it is down or out of service.
+/// then has no rival. So writes wait for that replica, unless it is down or out of service. The same
+/// holds for a shard's only replica, whose crash a majority of the masters must confirm too.
 struct ShardReplicas: Sendable, Equatable {
   private struct Member: Equatable {
     var address: NodeAddress?
@@ -46,15 +47,22 @@ struct ShardReplicas: Sendable, Equatable {
       let others: [NodeAddress] = followers.filter { $0.id != follower.id }.compactMap(\.address)
       return node.isChained(to: source, at: master.address, besides: others)
     }
+    let hasOneCandidate = followers.count(where: \.allowsFailover) == 1
     members = followers.map { follower in
       let node = probes.identity(of: follower)
+      // A firewall that cuts this host and the master off can reject connections too.
+      let hasCrashed =
+        probes.result(at: follower.address) == .failed(.refused)
+        && (!hasOneCandidate || absent.isPromotionRuledOut(follower))
       var member = Member(
         address: follower.address, isPromotable: follower.allowsFailover,
-        isDown: follower.isFailed || probes.result(at: follower.address) == .failed(.refused),
+        isDown: follower.isFailed || hasCrashed,
         isDetached: follower.isMaster || isChained(follower))
       member.isOnCrowdedHost =
         crowdedHost.map { $0 == follower.address?.host && $0 != master.address?.host } ?? false
-      if member.isOnCrowdedHost, !Self.isOutOfService(follower, from: master, probes) {
+      if member.isOnCrowdedHost || hasOneCandidate,
+        !Self.isOutOfService(follower, from: master, probes)
+      {
         return member
       }
       member.isDetached = member.isDetached || node.map(Self.isDetached) == true
@@ -90,6 +98,9 @@ struct ShardReplicas: Sendable, Equatable {
       || ![source.replicationID, source.secondReplicationID].contains(node.replicationID)
       || source.replicas.last { $0.address == replica.address }?.hasAcknowledged == false
   }
+
+  /// How many replicas may stand for election, dead or alive.
+  var listedCount: Int { members.count(where: \.isPromotable) }
 
   /// How many replicas could be elected now, if they are connected to the master.
   var availableCount: Int { members.count(where: \.isAvailable) }

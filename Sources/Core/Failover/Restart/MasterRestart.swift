@@ -3,7 +3,8 @@
 /// Decides whether a master that has restarted may be used, for Sentinel and Cluster alike.
 ///
 /// The new process has only what was on disk, and its replicas discard their data to copy it. While
-/// a replica may have more, the master is therefore held, and replaced like a dead one.
+/// a replica may have more, the master is therefore held, and replaced like a dead one. The hold has
+/// no timeout, because its end would lose that data.
 struct MasterRestart {
   enum Verdict: Equatable {
     /// A replica has yet to answer, or to notice the restart.
@@ -58,8 +59,9 @@ struct MasterRestart {
   }
 
   private func judge(_ replicas: [Replica], _ now: Int64) -> Verdict {
-    if isOverdue(at: now) || former.replicationID.isEmpty { return .usable }
-    if current?.isEstablished == true { return .usable }
+    if former.replicationID.isEmpty || current?.hasBeenCopied == true { return .usable }
+    // Other hosts may have written to it, unless it has been held all along.
+    if !isStale, current?.uptimeMilliseconds ?? 0 > MasterHold.millisecondsMax { return .usable }
     // Keep the same replica and offset, because a change would interrupt the hold.
     if case .stale(let holder, _) = verdict,
       let replica = replicas.first(where: { $0.address == holder }),
@@ -92,8 +94,7 @@ struct MasterRestart {
 }
 
 extension NodeIdentity {
-  /// Whether a restarted master has run for so long that other hosts may have written to it.
-  var isEstablished: Bool {
-    uptimeMilliseconds > (replicaCount > 0 ? 5000 : MasterHold.millisecondsMax)
-  }
+  /// Whether a restarted master has run long enough to serve a replica, so that holding it is too
+  /// late.
+  var hasBeenCopied: Bool { replicaCount > 0 && uptimeMilliseconds > 5000 }
 }

@@ -177,7 +177,7 @@ public struct MasterTracker: Tracker, MonitorTracker {
         fastFailover.liveMasterReplaced(at: now)
       }
     }
-    if configuration.repointsReplicas, let failover = before.failover, failover.isForced {
+    if configuration.repointsReplicas, let failover = before.failover {
       repointer.failoverAccepted(by: failover.leader, sentAt: now)
     }
     timeline.switched(to: new, decision, stalledAt: publisher.stallLoggedAt, before, &effects)

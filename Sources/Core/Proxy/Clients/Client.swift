@@ -154,11 +154,11 @@ public final class Client {
   /// Whether it has sent a blocking pop, as the consumers of job queues do.
   var isQueueConsumer = false
   var commitMember = GroupCommit.Member()
+  var wrongPasswordCount: Int32 = 0
   var database: Int
   var name: [UInt8] = []
   var libraryName: [UInt8] = []
   var libraryVersion: [UInt8] = []
-  var wrongPasswordCount = 0
   @Rare var keysScan: KeysScan?
   @Rare var crossSlotAudit: CrossSlotAudit?
   /// The text of the access rule whose connection limit it counts against.
@@ -176,6 +176,8 @@ public final class Client {
   var writeGeneration: UInt64 = 0
   /// The position after its last write other than a message.
   var writesEnd: UInt64 = 0
+  /// The position after its last scan, whose reply needs a ``ProcessCursor``.
+  var scansEnd: UInt64 = 0
   /// The command whose reply was due when its connection broke, and may have caused that.
   @Rare var suspect: (position: UInt64, generation: UInt64, suspicion: Int)?
 

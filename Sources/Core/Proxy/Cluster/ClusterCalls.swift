@@ -109,7 +109,7 @@ final class ClusterCalls: WorkerComponent {
       if !parts.isEmpty { return (parts, .text) }
     case .scan(let cursor, let options):
       var error = ErrorReply.noMaster(cluster.unassignedReason(nil))
-      switch cluster.planner.scan(from: cursor, options, cluster.map) {
+      switch cluster.planner.scan(from: cursor, options, cluster.map, tagsProcess: false) {
       case .plan(let plan):
         let parts = plan.parts.map {
           Planned(

@@ -174,7 +174,8 @@ struct CommandPlanner: Sendable {
     case .scan:
       // Redis reports a missing cursor.
       guard let cursor = arguments.argument(1) else { return .anyShard }
-      return scan(from: Array(cursor), (2..<arguments.count).map { Array(arguments[$0]) }, map)
+      let options = (2..<arguments.count).map { Array(arguments[$0]) }
+      return scan(from: Array(cursor), options, map, tagsProcess: true)
     case .split, .multiGet, .rename, nil: return .anyShard
     }
   }
@@ -218,11 +219,15 @@ struct CommandPlanner: Sendable {
     return .plan(CommandPlan(parts: parts, merge: merge ?? .values(partOfKey: partOfKey)))
   }
 
-  func scan(from text: [UInt8], _ options: [[UInt8]], _ map: ShardMap) -> Decision {
+  func scan(from text: [UInt8], _ options: [[UInt8]], _ map: ShardMap, tagsProcess: Bool)
+    -> Decision
+  {
     guard text.count <= 20, let cursor = UInt64(String(decoding: text, as: UTF8.self)) else {
       return .refused("ERR invalid cursor")
     }
-    guard let step = ScanCursor.step(at: cursor, in: map) else { return .noShards }
+    guard let step = ScanCursor.step(at: cursor, in: map, tagsProcess: tagsProcess) else {
+      return .noShards
+    }
     var command: [UInt8] = []
     command.writeCommand([Array("SCAN".utf8), Array(String(step.cursor).utf8)] + options)
     var part = CommandPlan.Part(target: .shard(step.shard), command: command)

@@ -74,6 +74,17 @@ final class CommandReader {
     return facts.rule == .script && facts.keys == .countedAtTwo
   }
 
+  /// Whether a command is an `XREAD` that waits for entries after `$`. Running it again would skip
+  /// the entries that were added in between.
+  func waitsAtStreamEnd(_ arguments: RequestArguments) -> Bool {
+    guard arguments.matches(0, "XREAD") else { return false }
+    let options = arguments.streamOptions
+    guard options.block != nil, let streams = options.streams else { return false }
+    return (0..<arguments.count).suffix((arguments.count - streams) / 2).contains {
+      arguments[$0].elementsEqual("$".utf8)
+    }
+  }
+
   func publishes(_ command: [UInt8]) -> Bool {
     ["PUBLISH", "SPUBLISH"].contains(name(of: command))
   }
@@ -234,13 +245,17 @@ final class CommandReader {
       : index.map { table.replayClass(of: $0, arguments: arguments) }
         ?? (modules.isRead(arguments) ? .read : .once)
     return Unanswered(
-      client: client, replay: replay, isWrite: isWrite(index, arguments), wasSent: wasSent,
+      client: client, replay: waitsAtStreamEnd(arguments) ? .once : replay,
+      isWrite: isWrite(index, arguments), wasSent: wasSent,
       keys: keys,
       sources: replay == .read
         ? keys : index.map { sources(of: $0, arguments) } ?? .none,
       effect: isRewritten
         ? WriteEffect(ofRewritten: arguments)
-        : index.map { WriteEffect(of: $0, replay, in: table) } ?? .other)
+        : index.map { WriteEffect(of: $0, replay, in: table) } ?? .other,
+      retryReply: isRewritten
+        ? RetryReply(ofRewritten: arguments)
+        : index.map { RetryReply(of: $0, arguments, in: table) } ?? .mayDiffer)
   }
 
   private func facts(

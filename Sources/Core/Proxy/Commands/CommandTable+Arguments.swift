@@ -51,6 +51,8 @@ enum ArgumentRule: UInt8, Sendable, CaseIterable {
   case alone
   /// `EVAL` and the like: may touch keys that they do not name.
   case script
+  /// `SCAN cursor`, `HSCAN key cursor`: the cursor is a ``ProcessCursor``.
+  case scan
   /// `DELEX key [condition]`
   case deleteIf
   /// `MSETEX number key value [key value...] [options]`
@@ -72,7 +74,7 @@ enum ArgumentRule: UInt8, Sendable, CaseIterable {
       .geoRadiusByMember, .bitField, .restore, .functionLoad, .deleteIf, .multiSet, .hashSetExpire,
       .getExpire, .trim, .streamDelete, .streamAcknowledge:
       true
-    case .none, .streams, .migrate, .publish, .tracking, .configGet, .configSet, .plainList,
+    case .none, .streams, .migrate, .publish, .tracking, .configGet, .configSet, .plainList, .scan,
       .monitor, .interrupt, .alone, .script:
       false
     }
@@ -80,7 +82,9 @@ enum ArgumentRule: UInt8, Sendable, CaseIterable {
 
   var givesRoute: Bool {
     switch self {
-    case .streams, .publish, .tracking, .configGet, .plainList, .alone, .script, .functionLoad: true
+    case .streams, .publish, .tracking, .configGet, .plainList, .scan, .alone, .script,
+      .functionLoad:
+      true
     case .none, .set, .expire, .expireFields, .destination, .sort, .sortedSetAdd, .geoAdd,
       .geoRadius, .geoRadiusByMember, .bitField, .restore, .migrate, .configSet, .monitor,
       .interrupt, .deleteIf, .multiSet, .hashSetExpire, .getExpire, .trim, .streamDelete,
@@ -119,7 +123,7 @@ extension CommandTable {
     case .trim: return arguments.trimClass
     case .streamDelete: return arguments.streamDeleteClass(optionsAt: 2)
     case .streamAcknowledge: return arguments.streamDeleteClass(optionsAt: 3)
-    case .none, .streams, .migrate, .publish, .tracking, .configGet, .configSet, .plainList,
+    case .none, .streams, .migrate, .publish, .tracking, .configGet, .configSet, .plainList, .scan,
       .monitor, .interrupt, .alone, .script:
       return facts.replay
     }
@@ -148,7 +152,8 @@ extension CommandTable {
       return .pass
     case .none, .set, .expire, .expireFields, .destination, .sort, .sortedSetAdd, .geoAdd,
       .geoRadius, .geoRadiusByMember, .bitField, .restore, .migrate, .tracking, .configGet,
-      .configSet, .plainList, .monitor, .interrupt, .alone, .deleteIf, .multiSet, .hashSetExpire,
+      .configSet, .plainList, .scan, .monitor, .interrupt, .alone, .deleteIf, .multiSet,
+      .hashSetExpire,
       .getExpire, .trim, .streamDelete, .streamAcknowledge:
       return facts.route
     }
@@ -163,7 +168,7 @@ extension CommandTable {
     case .interrupt: return .pinned(.interrupt)
     case .none, .set, .expire, .expireFields, .destination, .sort, .sortedSetAdd, .geoAdd,
       .geoRadius, .geoRadiusByMember, .bitField, .restore, .functionLoad, .streams, .migrate,
-      .publish, .tracking, .configGet, .configSet, .plainList, .alone, .script, .deleteIf,
+      .publish, .tracking, .configGet, .configSet, .plainList, .scan, .alone, .script, .deleteIf,
       .multiSet, .hashSetExpire, .getExpire, .trim, .streamDelete, .streamAcknowledge:
       return .pass
     }

@@ -40,7 +40,7 @@ extension CommandTable {
     .read("SMEMBERS", 2, .one),
     .read("SMISMEMBER", -3, .one),
     .read("SRANDMEMBER", -2, .one),
-    .read("SSCAN", -3, .one),
+    .read("SSCAN", -3, .one, by: .scan),
     .read("SUNION", -2, .all),
 
     .adding("SADD", -3),
@@ -61,7 +61,7 @@ extension CommandTable {
     .lookup("HLEN", 2, .one),
     .lookup("HMGET", -3, .one),
     .read("HRANDFIELD", -2, .one),
-    .read("HSCAN", -3, .one),
+    .read("HSCAN", -3, .one, by: .scan),
     .read("HSTRLEN", 3, .one),
     .read("HVALS", 2, .one),
 

@@ -19,7 +19,8 @@ extension CommandTable {
     case .migrate: arguments.forEachMigratedKey(body)
     case .multiSet: arguments.forEachSetKey(body)
     case .none, .set, .expire, .expireFields, .destination, .sortedSetAdd, .geoAdd, .bitField,
-      .restore, .functionLoad, .publish, .tracking, .configGet, .configSet, .plainList, .monitor,
+      .restore, .functionLoad, .publish, .tracking, .configGet, .configSet, .plainList, .scan,
+      .monitor,
       .interrupt, .alone, .script, .deleteIf, .hashSetExpire, .getExpire, .trim, .streamDelete,
       .streamAcknowledge:
       break
@@ -43,6 +44,7 @@ extension CommandTable {
     case .geoRadius, .geoRadiusByMember, .getExpire: arguments.forEachKey(facts.keys, body)
     case .none, .set, .expire, .expireFields, .sort, .sortedSetAdd, .geoAdd, .bitField, .restore,
       .functionLoad, .streams, .migrate, .publish, .tracking, .configGet, .configSet, .plainList,
+      .scan,
       .monitor, .interrupt, .alone, .script, .deleteIf, .multiSet, .hashSetExpire, .trim,
       .streamDelete, .streamAcknowledge:
       break
@@ -58,6 +60,7 @@ extension CommandTable {
     case .streams: arguments.hasStreams
     case .none, .set, .expire, .expireFields, .destination, .sortedSetAdd, .geoAdd, .bitField,
       .restore, .functionLoad, .migrate, .publish, .tracking, .configGet, .configSet, .plainList,
+      .scan,
       .monitor, .interrupt, .alone, .script, .deleteIf, .multiSet, .hashSetExpire, .getExpire,
       .trim, .streamDelete, .streamAcknowledge:
       true

@@ -8,7 +8,7 @@ extension CommandTable {
     .read("PEXPIRETIME", 2, .one),
     .lookup("PTTL", 2, .one),
     .read("RANDOMKEY", 1),
-    .read("SCAN", -2),
+    .read("SCAN", -2, by: .scan),
     .lookup("TTL", 2, .one),
     .lookup("TYPE", 2, .one),
     // Changes only the access time.

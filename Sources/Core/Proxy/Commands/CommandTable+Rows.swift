@@ -21,7 +21,8 @@ struct CommandRow: Sendable {
     case .streams, .multiSet: true
     case .none, .set, .expire, .expireFields, .destination, .sortedSetAdd, .geoAdd, .geoRadius,
       .geoRadiusByMember, .bitField, .restore, .functionLoad, .migrate, .publish, .tracking,
-      .configGet, .configSet, .plainList, .monitor, .interrupt, .alone, .deleteIf, .hashSetExpire,
+      .configGet, .configSet, .plainList, .scan, .monitor, .interrupt, .alone, .deleteIf,
+      .hashSetExpire,
       .getExpire, .trim, .streamDelete, .streamAcknowledge:
       keys != .none
     }

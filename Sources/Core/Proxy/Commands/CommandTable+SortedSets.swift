@@ -19,7 +19,7 @@ extension CommandTable {
     .read("ZREVRANGEBYLEX", -4, .one),
     .read("ZREVRANGEBYSCORE", -4, .one),
     .read("ZREVRANK", -3, .one),
-    .read("ZSCAN", -3, .one),
+    .read("ZSCAN", -3, .one, by: .scan),
     .lookup("ZSCORE", 3, .one),
     .read("ZUNION", -3, .counted),
 

@@ -76,7 +76,11 @@ extension DedicatedLinks {
       let blocking = client.pinned.blocking, link.queue.replyCount == 1
     else { return false }
     let commands = withdrawCommands(of: client, from: link)
-    blockAgain(client, commands, until: blocking.untilMilliseconds)
+    if commands.contains(where: { reader.withArguments($0.bytes, reader.waitsAtStreamEnd) }) {
+      context.close(client)
+    } else {
+      blockAgain(client, commands, until: blocking.untilMilliseconds)
+    }
     return true
   }
 

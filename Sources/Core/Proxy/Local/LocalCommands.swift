@@ -275,7 +275,8 @@ struct LocalCommands: WorkerComponent {
     var replicas = WritePolicy.Replicas.all
     var timeout: Int64 = 1_000
     if case .replicated(let usual, let usualTimeout) = WritePolicy(configuration) {
-      replicas = usual
+      // A connection that asks for replication wants an error if that fails.
+      replicas = usual == .connected ? .all : usual
       timeout = usualTimeout
     }
     var index = 2
@@ -284,6 +285,10 @@ struct LocalCommands: WorkerComponent {
         replicas = .all
       } else if arguments.matches(index, "REPLICAS"), arguments.matches(index + 1, "IN-SYNC") {
         replicas = .inSync
+      } else if arguments.matches(index, "REPLICAS"), arguments.matches(index + 1, "CONNECTED"),
+        !configuration.knowsReplicas
+      {
+        replicas = .connected
       } else if arguments.matches(index, "REPLICAS"), let count = arguments.integer(index + 1),
         (1...1_000).contains(count)
       {

@@ -12,6 +12,10 @@ extension SessionRunner {
       context.reply(client) { $0.writeError(SessionRequest.invalidSelector) }
       return .done
     }
+    if kind == .create || kind == .import, let reason = configuration.newSessionRefusal {
+      context.reply(client) { $0.writeError("\(ErrorWord.denied) \(reason)") }
+      return .done
+    }
     return switch kind {
     case .lock: handleLock(client, request, on: startingShard(ofLock: request))
     case .extend, .unlock:

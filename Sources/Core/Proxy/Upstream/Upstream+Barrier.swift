@@ -10,7 +10,11 @@ extension Upstream {
     if due.kind == .barrierMark { return held.marked(reply) }
     let (wasGateClosed, wasUnresponsive) = (held.gate.isClosed, held.conditions.isUnresponsive)
     defer { if wasUnresponsive { resumeRequests() } }
-    guard held.answered(reply, view, at: now) else { return askVoters() }
+    guard held.answered(reply, view, at: now) else {
+      // A best-effort wait ends with a rejected round.
+      releaseHeld()
+      return askVoters()
+    }
     if held.isReportDue { requestReplicaView() }
     groupCommit.roundEnded(
       isPrompt: held.barrier.isPrompt, atMicroseconds: context.meter.nowMicroseconds)

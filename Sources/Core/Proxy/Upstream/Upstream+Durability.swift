@@ -18,7 +18,10 @@ extension Upstream {
       timeout: Milliseconds(max(wait, isFenced ? 0 : Self.verificationMillisecondsMin)),
       failoverWait: Milliseconds(wait),
       needsWriteLease: effect != .touch && !held.conditions.writeLease.covers(Instant(now)))
-    if case .replicated(let replicas, let timeout) = policy {
+    switch policy {
+    case .async: break
+    case .replicated(.connected, _): facts.awaitsConnected = true
+    case .replicated(let replicas, let timeout):
       (facts.replicas, facts.timeout) = (replicas, Milliseconds(timeout))
     }
     return facts
@@ -207,6 +210,7 @@ extension Upstream {
     guard !held.isEmpty else { return }
     let now = Instant(now)
     held.closeGateIfOverdue(at: now)
+    held.endConnectedWaitIfOverdue(at: now)
     endHeld { [conditions = held.conditions] item in
       guard case .hold = conditions.replyVerdict(item.facts, at: now) else { return true }
       return clients[item.due.client] == nil
@@ -288,8 +292,8 @@ extension Upstream {
       item.reply.withUnsafeBytes { context.answer(client, due.position, $0, count: item.count) }
     case (.write, .release):
       recordWait(item, of: client)
-      // A confirmation always needs a replica. A write needs one only if `minReplicas` is above 0.
-      if due.kind == .sessionCall, item.facts.isInSyncWrite, held.minReplicas > 0 {
+      // A confirmation always needs a replica, which a write may do without.
+      if due.kind == .sessionCall, item.facts.isInSyncWrite, item.coverage.holderCount > 0 {
         client.sessionRuns[due.position]?.replicatedGeneration = item.facts.generation
       }
       item.reply.withUnsafeBytes { complete(client, due, $0) }

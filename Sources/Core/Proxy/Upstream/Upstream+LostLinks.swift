@@ -258,7 +258,7 @@ extension Upstream {
     var lost = reader.unanswered(queue, hasRewrites: configuration.rewrites != nil) {
       clients[$0]?.sessionRuns[$1]?.call
     }
-    for index in lost.indices { applyExactlyOnce(to: &lost[index].facts) }
+    for index in lost.indices { settleReplayClass(of: &lost[index].facts) }
     return lost
   }
 
@@ -268,17 +268,29 @@ extension Upstream {
     var facts = reader.facts(
       command, of: client, wasSent: true, hasRewrites: configuration.rewrites != nil,
       call: kind == .sessionCall ? clients[client]?.sessionRuns[position]?.call : nil)
-    applyExactlyOnce(to: &facts)
+    settleReplayClass(of: &facts)
     return facts
   }
 
-  /// With exactly-once writes, an idempotent write counts as non-idempotent, because another client
-  /// may have written between its two runs.
-  private func applyExactlyOnce(to facts: inout Unanswered) {
-    guard configuration.isExactlyOnce, stampState.isSupported, facts.isWrite,
-      facts.replay == .absolute || facts.replay == .settling,
-      clients[facts.client]?.durability.isReplicated == true
-    else { return }
-    facts.replay = .once
+  /// Applies the settings to the class of an idempotent write.
+  ///
+  /// With exactly-once writes it counts as non-idempotent, because another client may have written
+  /// between its two runs. A write that only renews an expiry overwrites no data, so it is retried
+  /// unless a ``SecondReply`` may answer it.
+  private func settleReplayClass(of facts: inout Unanswered) {
+    guard facts.replay == .absolute || facts.replay == .settling else { return }
+    let hasExactRetry =
+      facts.replay == .settling && configuration.replay == .strict
+      && facts.retryReply.isExact(
+        within: configuration.waitMilliseconds + configuration.commandTimeoutMilliseconds,
+        unixMilliseconds: context.host.wallClockMicroseconds() / 1000)
+    if configuration.isExactlyOnce, stampState.isSupported, facts.isWrite,
+      clients[facts.client]?.durability.isReplicated == true,
+      !(hasExactRetry && facts.retryReply.isOfExpiry)
+    {
+      facts.replay = .once
+    } else if hasExactRetry {
+      facts.replay = .absolute
+    }
   }
 }

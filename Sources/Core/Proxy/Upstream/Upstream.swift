@@ -129,6 +129,7 @@ final class Upstream: WorkerComponent {
     }
     if !view.allowsLocks { meter.noteUnrest() }
     if !view.isServing, self.view.isServing { meter.lostMaster() }
+    held.requireReplicas(configuration.minReplicas, view)
     held.follow(view, after: self.view, isStallSuspected: stall.isSuspected, at: now)
     let keepsHeldWrites =
       view.generation == self.view.generation + 1 && rejoin.result == .hasAllWrites

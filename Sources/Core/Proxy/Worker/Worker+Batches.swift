@@ -105,7 +105,7 @@ extension Worker {
     guard !first.isError, !first.isPush, link.isReady, link.isShared, !link.isDiscarding,
       link.deferred.isEmpty, let entry = link.queue.firstIfSent,
       entry.kind == .client, entry.tries == 0, !entry.isSilent,
-      let client = clients[entry.client],
+      let client = clients[entry.client], entry.position >= client.scansEnd,
       entry.traffic == .read || upstream.releasesWrites(under: client.durability),
       entry.position + UInt64(entry.answered) == client.order.answered
     else { return nil }

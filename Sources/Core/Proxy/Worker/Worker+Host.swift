@@ -152,7 +152,7 @@ extension Worker {
       if !client.admission.isRestricted { client.scanner.setLimits(configuration.requestLimits) }
     }
     for upstream in router.upstreams {
-      upstream.held.minReplicas = configuration.minReplicas
+      upstream.held.requireReplicas(configuration.minReplicas, upstream.view)
       upstream.held.memory.bytesMax = HeldMemory(configuration).bytesMax
     }
     guard WritePolicy(configuration) != former else { return }

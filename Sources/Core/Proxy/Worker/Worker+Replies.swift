@@ -133,6 +133,7 @@ extension Worker {
       }
     }
     var driver: [UInt8]?
+    let tagged = kind == .client ? tagIfScan(reply, on: link) : nil
     switch kind {
     case .own:
       upstream.scriptLoads.answered(on: link.id, number: link.queue.answeredCount)
@@ -161,8 +162,22 @@ extension Worker {
     {
       context.noteWait(client, position: due.position)
     }
+    if let tagged {
+      return tagged.withUnsafeBytes { settle(link, upstream, due, $0, write: write) }
+    }
     settle(link, upstream, due, reply, write: write)
     if let driver { locks.reportDriverLock(due, driver, reply) }
+  }
+
+  /// Returns the reply with a ``ProcessCursor`` if it answers a scan.
+  @inline(__always) private func tagIfScan(_ reply: UnsafeRawBufferPointer, on link: Link)
+    -> [UInt8]?
+  {
+    guard reply.first == UInt8(ascii: "*"), let entry = link.queue.entries.first,
+      entry.position < clients[entry.client]?.scansEnd ?? 0, let command = reader.first(of: link),
+      reader.withArguments(command, ProcessCursor.index) != nil
+    else { return nil }
+    return ProcessCursor.tagged(reply, byProcess: link.facts.runID)
   }
 
   /// Answers `UNCERTAIN` instead of Redis' refusal of a retry, if the first attempt may have run.

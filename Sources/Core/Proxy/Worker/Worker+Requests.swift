@@ -255,6 +255,7 @@ extension Worker {
     context.meter.currentClass = facts.isWrite ? .write : .read
     switch reader.route(of: index, facts, arguments, configuration) {
     case .pass:
+      if facts.rule == .scan, let result = dispatchScan(client, index, arguments) { return result }
       if facts.isWrite {
         if let result = upstream.admit(client, index, arguments) { return result }
       } else if !context.budget.largeReads.isEmpty {
@@ -290,6 +291,17 @@ extension Worker {
       guard context.checkArity(client, index, arguments) else { return .done }
       access.refuseForbidden(client, index, arguments)
       return .done
+    }
+  }
+
+  /// Dispatches a scan without its cursor's tag. Returns nil if there is none.
+  @inline(never) private func dispatchScan(
+    _ client: Client, _ index: CommandIndex, _ arguments: RequestArguments
+  ) -> Disposition? {
+    client.scansEnd = client.order.issued + 1
+    return ProcessCursor.command(arguments, forProcess: route(client).view.runID).map { command in
+      // The dispatch uses the worker's own reader too.
+      CommandReader().withArguments(command) { dispatchByRoute(client, index, $0, $0.frame) }
     }
   }
 

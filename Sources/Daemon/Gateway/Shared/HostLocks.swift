@@ -20,7 +20,7 @@ final class HostLocks: Sendable {
     var workers: [NIOLoopBound<WorkerLoop>] = []
     var settling = SettlingProcesses()
     var view: View?
-    var minReplicas = 0
+    var minReplicas: Int? = 0
   }
 
   private let state: NIOLockedValueBox<State>
@@ -146,8 +146,16 @@ final class HostLocks: Sendable {
 
   func clusterChanged(_ view: ClusterView) { changeAvailability { $0.view = .cluster(view) } }
 
+  func view(ofShard shard: Int?) -> MasterView {
+    switch state.withLockedValue({ $0.view }) {
+    case .master(let view): view
+    case .cluster(let view): shard.flatMap { view.shards.dropFirst($0).first } ?? .initial
+    case nil: .initial
+    }
+  }
+
   /// Sets how many replicas a master needs before locks are granted.
-  func requireReplicas(_ count: Int) { changeAvailability { $0.minReplicas = count } }
+  func requireReplicas(_ count: Int?) { changeAvailability { $0.minReplicas = count } }
 
   private func changeAvailability(_ update: (inout State) -> Void) {
     changeState(near: 0) { state in

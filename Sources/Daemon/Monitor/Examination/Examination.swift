@@ -196,6 +196,9 @@ extension TopologyMonitor {
       try await collector.readCommands()
       try await collector.readReplicationLogin(at: others, askAnonymously)
       try await collector.readDenied(of: permissions, isSentinel: false)
+      if known.hostLossMilliseconds == 0, known.kind != .single {
+        await collector.readDirectClients()
+      }
       var report = collector.server
       if case .error = replies[0] {
         report.info["acl-user"] = configuration.redisCredentials()?.username

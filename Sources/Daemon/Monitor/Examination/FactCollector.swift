@@ -12,7 +12,7 @@ package struct FactCollector<Failure: Error> {
       "maxmemory", "maxmemory-policy", "save", "appendonly", "min-replicas-to-write",
       "repl-backlog-size", "replica-priority", "replica-read-only", "timeout",
       "client-output-buffer-limit", "port", "tls-auth-clients", "proto-max-bulk-len",
-      "client-query-buffer-limit", GuardMark.parameter,
+      "client-query-buffer-limit", GuardMark.parameter, ResyncDelay.parameters,
     ] + Doctor.lazyFreeParameters + Doctor.compactValueLimits.map(\.parameter)
   }
 
@@ -99,6 +99,22 @@ package struct FactCollector<Failure: Error> {
     }
   }
 
+  /// Counts a master's clients other than Holdfast, sentinels and replicas.
+  package mutating func readDirectClients() async {
+    guard server.role == "master", let reply = try? await ask([["CLIENT", "LIST"]])[0],
+      case .bulk = reply, let list = reply.text
+    else { return }
+    server.directClientCount = list.split(separator: "\n").count { line in
+      let fields = line.split(separator: " ")
+      func value(_ name: String) -> Substring {
+        fields.first { $0.hasPrefix("\(name)=") }?.dropFirst(name.count + 1) ?? ""
+      }
+      // The connection that asks may have no name.
+      return !value("name").hasPrefix("holdfast:") && !value("name").hasPrefix("sentinel-")
+        && !value("flags").contains("S") && !["client", "client|list"].contains(value("cmd"))
+    }
+  }
+
   /// Tries those of the permissions that apply to this kind of server.
   package mutating func readDenied(of permissions: [Permission], isSentinel: Bool)
     async throws(Failure)
@@ -106,6 +122,13 @@ package struct FactCollector<Failure: Error> {
     server.info["acl-user"] = user
     server.deniedPermissions = try await PermissionTrials.deniedPermissions(
       of: permissions.filter { $0.isForSentinels == isSentinel }, user: user, ask: ask)
+    // Without its channel, the barrier works as it does on a cluster.
+    guard server.deniedPermissions.contains(where: { $0.permission == .barrierChannel }),
+      try await PermissionTrials.deniedPermissions(
+        of: Feature.barrier(in: .cluster), user: user, ask: ask
+      ).isEmpty
+    else { return }
+    server.deniedPermissions.removeAll { $0.permission == .barrierChannel }
   }
 
   private mutating func askWithInfo(_ commands: [[String]]) async throws(Failure) -> [RESPValue] {

@@ -51,16 +51,26 @@ extension TopologyMonitor {
   }
 
   /// The nodes in use, with only the facts that decide `isGuarded` and `transactionReplay`.
-  package func examineRestarts(withReplay: Bool) async -> [DeploymentFacts.Server] {
-    let user: String? = withReplay ? configuration.redisCredentials()?.username : nil
+  ///
+  /// - Parameter withHold: Whether to check that each unguarded node could be held, too.
+  package func examineRestarts(withHold: Bool) async -> [DeploymentFacts.Server] {
+    let user: String? = configuration.redisCredentials()?.username
     guard user != nil || status.layout != nil else { return [] }
     let trial = user.map { DefaultUserTrial(user: $0) }
-    let commands: [[String]] = [["INFO"], ["CONFIG", "GET", GuardMark.parameter]]
+    let commands: [[String]] = [
+      ["INFO"], ["CONFIG", "GET", GuardMark.parameter], ["CONFIG", "GET", ResyncDelay.parameters],
+    ]
+    let hold = withHold && status.layout != nil
+    let needed = Permission.hold(in: configuration.cluster == nil ? .sentinel : .cluster)
     return await inOrder(nodesInUse, limit: Self.checksMax) { address in
       var (report, replies) = await self.check(address, commands + (trial?.commands ?? []))
-      guard replies.count > 1 else { return report }
-      report.readSettings(replies[1])
-      report.mayDefaultUserWrite = trial?.mayWrite(replies)
+      guard replies.count >= commands.count else { return report }
+      for reply in replies[1..<commands.count] { report.readSettings(reply) }
+      report.mayDefaultUserWrite = trial.map { $0.mayWrite(replies) } ?? true
+      guard hold, report.isGuarded != true else { return report }
+      let dialer = Dialer(node: address, .operators, self.configuration, self.group)
+      let denied = try? await self.deniedPermissions(of: needed, user: user ?? "default", dialer)
+      report.deniedPermissions = denied ?? []
       return report
     }
   }

@@ -19,6 +19,7 @@ extension DeploymentFacts {
     drainMilliseconds = settings.drainMilliseconds
     usesFastFailover = settings.fastFailover != .never
     repointsReplicas = settings.repointsReplicas
+    hasSafeRestarts = settings.hasSafeRestarts
     avoidsSlowNodes = settings.avoidsSlowNodes
     hostLossMilliseconds = settings.hostLossMilliseconds
     isExactlyOnce = settings.durability.exactlyOnce

@@ -31,8 +31,8 @@ extension RunningDaemon {
 
   private func examineRestarts() async -> [DeploymentFacts.Server] {
     guard monitor.status.view.allowsLocks else { return [] }
-    let withReplay = live.current.durability.exactlyOnce
-    return await restartChecks.value { await monitor.examineRestarts(withReplay: withReplay) } ?? []
+    let withHold = !live.current.hasSafeRestarts
+    return await restartChecks.value { await monitor.examineRestarts(withHold: withHold) } ?? []
   }
 
   /// The value of `min-replicas-to-write`; nil if no master has it set, or it cannot be read.

@@ -48,7 +48,8 @@ extension Snapshot {
       reachableCount: monitor.sentinelsReachable, knownCount: monitor.sentinelsKnown)
     let advice = SentinelMargin.advice(masterName: settings.sentinel.master)
     let replay = TransactionReplay.warning(about: restartFacts)
-    return [warning, margin.problem.map { "\($0). \(advice)" }, replay].compactMap { $0 }
+    return [warning, margin.problem.map { "\($0). \(advice)" }, replay, restarts.restartWarning]
+      .compactMap { $0 }
       + unappliedSettings.warnings
   }
 

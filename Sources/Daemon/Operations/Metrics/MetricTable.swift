@@ -66,8 +66,8 @@ extension Metric {
       return [
         Sample(
           1, ("name", settings.sentinel.master), ("mode", durability.mode.rawValue),
-          ("replicas", durability.mode == .replicated ? durability.replicasText : ""),
-          ("min_replicas", durability.isInSync ? "\(durability.minReplicas)" : ""),
+          ("replicas", durability.mode == .replicated ? "\(durability.replicas)" : ""),
+          ("min_replicas", durability.isInSync ? durability.minReplicasText : ""),
           ("exactly_once", "\(durability.exactlyOnce)"))
       ]
     },

@@ -190,7 +190,7 @@ private final class MetricsHandler: ChannelInboundHandler {
         if page.isProbe {
           try? await daemon.snapshot()
         } else {
-          try? await page == .json ? daemon.statusSnapshot() : daemon.checkedSnapshot()
+          try? await page == .metrics ? daemon.checkedSnapshot() : daemon.statusSnapshot()
         }
       loop.execute {
         let (handler, context) = bound.value

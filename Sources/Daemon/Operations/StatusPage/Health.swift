@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Doctor
 import Failover
 import Proxy
 import RESP
@@ -98,6 +99,9 @@ struct Health {
       let unassigned: Int = snapshot.monitor.cluster?.unassignedSlotCount ?? 0
       let effect: String = RiskKind(unassignedSlotCount: unassigned).effect
       warnings.append("\(effect.prefix(1).uppercased())\(effect.dropFirst()): \(risk).")
+    }
+    warnings += [snapshot.restarts.restartWarning ?? snapshot.restarts.guardAdvice].compactMap {
+      $0
     }
     if snapshot.monitor.isMaintained {
       warnings.append("Maintenance mode is on, so fast failover is suspended.")

@@ -36,8 +36,8 @@ extension Blueprint {
     -> HostBundle
   {
     var bundle = HostBundle(host: host)
-    // With Sentinel, these features determine the order of the guard's handover.
-    try addSettings(to: &bundle, features: isCluster ? [] : [.slowNodes, .durability])
+    // With Sentinel, this feature determines the order of the guard's handover.
+    try addSettings(isCluster ? [] : Feature.slowNodes.settings, to: &bundle)
     for node in nodes where node.address.host == host {
       let server = server(of: node)
       let dropIn = Templates.guardDropIn.replacing(Server.packaged.path, with: server.path)
@@ -56,8 +56,8 @@ extension Blueprint {
   func appBundle() throws(SetupError) -> HostBundle {
     var bundle = HostBundle()
     try addSettings(
-      to: &bundle, features: Feature.recommended(for: isCluster ? .cluster : .sentinel),
-      extras: Feature.commonSettings + (isCluster ? [("failover.spreadMasters", "true")] : []))
+      Feature.allCases.filter { !$0.isDefault }.flatMap(\.settings)
+        + (isCluster ? [("failover.spreadMasters", "true")] : []), to: &bundle)
     bundle.files["\(Self.units)/holdfastd.service.d/servers.conf"] =
       "# The unit itself allows only private networks.\n"
       + "[Service]\nIPAddressAllow=\(hosts.joined(separator: " "))\n"
@@ -65,9 +65,9 @@ extension Blueprint {
   }
 
   /// Adds the file that `holdfast init` would write.
-  private func addSettings(
-    to bundle: inout HostBundle, features: [Feature], extras: [(key: String, value: String)] = []
-  ) throws(SetupError) {
+  private func addSettings(_ settings: [(key: String, value: String)], to bundle: inout HostBundle)
+    throws(SetupError)
+  {
     func login(_ role: SetupRequest.Role) -> SetupRequest.Login {
       SetupRequest.Login(username: "holdfast", passwordFile: bundle.passwordPath(role))
     }
@@ -80,7 +80,7 @@ extension Blueprint {
       request.sentinel = login(.sentinel)
     }
     let text = ConfigurationText(
-      request: request, target: try Target(request), features: features, extras: extras,
+      request: request, target: try Target(request), settings: settings,
       command: "generate")
     bundle.files[bundle.settingsPath] = text.yaml
   }

@@ -10,8 +10,8 @@ struct Init: AsyncParsableCommand {
     usage: "holdfast init <address> ... [<options>]",
     discussion: """
       Detects Sentinel, a cluster or a single Redis, checks the connections, and writes the \
-      recommended settings that the deployment supports. It changes nothing on the servers, but \
-      prints the commands that they need. Passwords stay in their files.
+      settings for them. It changes nothing on the servers, but prints the commands that they \
+      need. Passwords stay in their files.
 
         holdfast init 10.0.0.1:26379 10.0.0.2:26379 10.0.0.3:26379
         holdfast init redis+sentinel://10.0.0.1,10.0.0.2,10.0.0.3/mymaster
@@ -60,6 +60,10 @@ struct Init: AsyncParsableCommand {
     @Flag(help: "Leave it to Sentinel to point replicas at a new master.")
     var noRepointReplicas = false
     @Flag(help: "Leave a lost host to the servers' timeout.") var noHostLoss = false
+    @Flag(help: "Detect a lost host even if the master has clients that bypass Holdfast.")
+    var hostLoss = false
+    @Flag(help: "State that the Redis hosts are guarded, or delay their restarts.")
+    var safeRestarts = false
     @Flag(help: "Wait for a slow replica, and keep a slow master.") var noAvoidSlowNodes = false
     @Flag(help: "Acknowledge writes before the replicas have them.") var noDurability = false
     @Flag(help: "Reply UNCERTAIN to non-idempotent writes that a failover interrupts.")
@@ -120,6 +124,9 @@ struct Init: AsyncParsableCommand {
     for (option, value, required, other) in dependencies where value != nil && other == nil {
       throw ValidationError("\(option) requires \(required).")
     }
+    guard !features.hostLoss || !features.noHostLoss && !features.noFastFailover else {
+      throw ValidationError("--host-loss conflicts with --no-host-loss and --no-fast-failover.")
+    }
     guard !output.isEmpty, listen?.isEmpty != true else {
       throw ValidationError("--output and --listen must not be empty.")
     }
@@ -140,6 +147,8 @@ struct Init: AsyncParsableCommand {
     request.output = output
     request.listen = listen
     request.replacesConfiguration = force
+    request.hasSafeRestarts = features.safeRestarts
+    if features.hostLoss { request.chosen.insert(.hostLoss) }
     if features.noFastFailover { request.declined.insert(.fastFailover) }
     if features.noRepointReplicas { request.declined.insert(.repointing) }
     if features.noHostLoss { request.declined.insert(.hostLoss) }
@@ -166,7 +175,8 @@ struct Init: AsyncParsableCommand {
     for warning in result.warnings { warn("warning: \(clean(warning))") }
     let steps = Self.nextSteps(
       file: result.path, listen: result.listen,
-      serverCommands: result.recommendation.serverCommands)
+      serverCommands: result.recommendation.serverCommands,
+      isGuardMissing: result.recommendation.isGuardMissing)
     put("\nNext steps:\n" + steps)
   }
 
@@ -177,12 +187,13 @@ struct Init: AsyncParsableCommand {
     var text = recommendation.choices.map { choice in
       drawing.line("\(choice.isOn ? "on " : "off")  \(choice.text)", indent: 5)
     }.joined()
-    if let note = recommendation.subscriberNote { text += drawing.line("on   \(note)", indent: 5) }
     if let pause = recommendation.pause { text += "\n" + drawing.line(pause, indent: 0) }
     return text.isEmpty ? "" : "\n" + text
   }
 
-  static func nextSteps(file: String, listen: String?, serverCommands: [String] = []) -> String {
+  static func nextSteps(
+    file: String, listen: String?, serverCommands: [String] = [], isGuardMissing: Bool = false
+  ) -> String {
     let instance = instanceName(of: file)
     let socket = listen ?? instance.map { "/run/holdfast/\($0).sock" } ?? Common.defaultSocket
     var start: [String] = []
@@ -207,6 +218,10 @@ struct Init: AsyncParsableCommand {
       ("Start the daemon:", start), ("Check the deployment:", check),
       ("Point your app at this socket (see guides/connect.md in the manual):", [clean(socket)]),
       ("Give the app's user access to the socket, then restart the app:", access),
+      (
+        "Install the guard on each Redis host, so that restarts are safe without a daemon too:",
+        isGuardMissing ? ["See guides/guard.md in the manual."] : []
+      ),
     ]
     if listen == nil, GuardDropIn.isSettingsFile(file) {
       let command = "sudo holdfast guard install --config \(shellQuoted(file))"

@@ -128,7 +128,8 @@ struct ReplicaLists {
       }
     return ReplicaRoster(
       lists: current.map { rosterList($0, generation) },
-      isFormerMasterJoining: isFormerMasterAwaited, evidence: evidence)
+      isFormerMasterJoining: isFormerMasterAwaited, evidence: evidence,
+      isMasterUp: isMajority(current.filter { $0.sentinel.reachesMaster }))
   }
 
   private func rosterList(_ list: List, _ generation: Generation) -> ReplicaRoster.List {

@@ -77,6 +77,13 @@ struct SentinelRecord {
     return report.receivedAt < tiltedUntil ? .tilted : report.opinion
   }
 
+  /// Whether it answers, and has a working connection to the master that it reports.
+  var reachesMaster: Bool {
+    guard isReachable, let report else { return false }
+    return report.flags.isDisjoint(with: [.subjectivelyDown, .disconnected])
+      && report.opinion != .silent
+  }
+
   /// The master's replicas that its list omits, if it has unannounced replicas.
   func unlistedReplicas(of generation: Generation?) -> [NodeAddress] {
     guard unannouncedCount > 0, let generation, let replicas else { return [] }

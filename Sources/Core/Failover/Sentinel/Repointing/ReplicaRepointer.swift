@@ -3,9 +3,8 @@
 /// Points the other replicas at the promoted node after an early cut-over, about a second before
 /// the leader does. With `min-replicas-to-write`, the new master rejects writes until then.
 ///
-/// If the old master is dead, only the host whose request the sentinel has accepted acts. Otherwise
-/// all hosts do, because any client may have requested the failover: a replica that keeps following
-/// the old master gets ahead of the new one, and needs a full resync.
+/// Every host acts after every promotion, because a replica that keeps following the old master
+/// gets ahead of the new one if that master is alive or wakes up, and then needs a full resync.
 struct ReplicaRepointer {
   /// The replicas that were told to follow a promotion.
   private struct Attempt {

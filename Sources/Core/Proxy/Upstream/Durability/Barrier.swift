@@ -6,7 +6,8 @@ import RESP
 ///
 /// `WAIT` succeeds immediately on a connection that has written nothing. A `PUBLISH` advances the
 /// offset that `WAIT` waits for (Redis 7.0 `pubsub.c`, `publishCommand` forces its propagation).
-/// A cluster does not replicate `PUBLISH`, so there a script sets a key and deletes it again.
+/// A cluster does not replicate `PUBLISH`, so there a script sets a key and deletes it again. The
+/// script also serves a user whose ACL has no channels.
 struct Barrier {
   struct Answer {
     /// How many replicas have every write that preceded the round.
@@ -42,6 +43,8 @@ struct Barrier {
   /// Whether the master owns no slot yet, and ``keys`` are in one that it is importing.
   var isImporting = false
   private var failureCount = 0 { didSet { mark = makeMark() } }
+  /// Outside a cluster, whether to use the script. It changes whenever Redis forbids the mark.
+  private var usesScript = false
   /// The command that advances the replication offset.
   private var mark = [UInt8].command(["PUBLISH", channel, ""])
 
@@ -120,7 +123,9 @@ struct Barrier {
   }
 
   private func makeMark() -> [UInt8] {
-    guard let keys else { return mark }
+    guard let keys = keys ?? (usesScript ? ["\(Self.channel):{0}"] : nil) else {
+      return .command(["PUBLISH", Self.channel, ""])
+    }
     let key = keys.isEmpty ? Self.channel : keys[failureCount % keys.count]
     return .command(["EVAL", Self.script, "1", key])
   }
@@ -145,10 +150,11 @@ struct Barrier {
     else { return false }
     let (name, payload) = (parts[parts.count - 2], parts[parts.count - 1])
     let key: Substring = name.drop { $0 != ":" }.dropFirst()
-    return name == channel || name.hasPrefix("__keyspace@0__:\(channel):")
-      || name.hasPrefix("__keyevent@0__:") && payload.hasPrefix("\(channel):")
-      || name.hasPrefix("__keyspace@") && StampKey.matches(key.utf8)
-      || name.hasPrefix("__keyevent@") && StampKey.matches(payload.utf8)
+    func isOwnKey(_ key: Substring) -> Bool {
+      key.hasPrefix("\(channel):") || StampKey.matches(key.utf8)
+    }
+    return name == channel || name.hasPrefix("__keyspace@") && isOwnKey(key)
+      || name.hasPrefix("__keyevent@") && isOwnKey(payload[...])
   }
 
   mutating func marked(_ reply: UnsafeRawBufferPointer) {
@@ -169,7 +175,11 @@ struct Barrier {
       // Exactly `count` replicas have the round's writes, so the lowest of their offsets has too.
       let lowest = wasUnanimous ? acknowledged.min() : nil
       answer?.progress = (offset ?? lowest ?? progress.offset, progress.replicas)
-    case .asking, .publish, nil: break
+    case .publish:
+      if reply.starts(with: "-NOPERM".utf8) || reply.starts(with: "-ERR".utf8) {
+        usesScript.toggle()
+      }
+    case .asking, nil: break
     }
   }
 

@@ -27,8 +27,8 @@ struct HeldReplies {
   private var isProbing = false
   /// Whether the last round calls for a fresh view of the replicas.
   private(set) var isReportDue = false
-  /// `durability.minReplicas`.
-  var minReplicas: Int
+  /// The fewest replicas that must have an in-sync write.
+  private(set) var minReplicas: Int
   private(set) var replicatedClients = 0
   private var inSyncClients = 0
   private(set) var provisional = ProvisionalWrites()
@@ -40,7 +40,7 @@ struct HeldReplies {
     leaseTiming = configuration.hostLoss ?? ofSessions
     doWritesNeedLease = configuration.hostLoss != nil
     writeLease = leaseTiming.map { WriteLease($0) }
-    minReplicas = configuration.minReplicas
+    minReplicas = MasterView.initial.minReplicas(configuration.minReplicas)
     hasSessionLease = configuration.sessionLeaseMilliseconds > 0
   }
 
@@ -66,6 +66,11 @@ struct HeldReplies {
     }
     // A view is serving only after the control plane has verified the master.
     if view.isServing, !isStallSuspected { conditions.isViewStale = false }
+  }
+
+  /// - Parameter configured: `durability.minReplicas`.
+  mutating func requireReplicas(_ configured: Int?, _ view: MasterView) {
+    minReplicas = view.minReplicas(configured)
   }
 
   /// Holds the replies to writes until a fresh view arrives.
@@ -116,6 +121,17 @@ struct HeldReplies {
           && reply.progress.shortRoundCount >= roundsMin
     }
     if isOverdue { gate.close() }
+  }
+
+  /// Ends a best-effort wait that has lasted too long, for that write and the next ones.
+  mutating func endConnectedWaitIfOverdue(at now: Instant) {
+    let oldest = items.lazy.map(\.facts).first { [conditions] in
+      $0.awaitsConnected && conditions.wantedReplicas(for: $0) != nil
+    }
+    // The wait must not outlast the reply's own timeout, which ends with an error.
+    guard let oldest, now >= oldest.arrived + min(ConnectedReplicaWait.timeout, oldest.timeout)
+    else { return }
+    conditions.connected.failed(confirmedCount: oldest.progress.reachedCount, at: now)
   }
 
   // MARK: The write lease
@@ -214,6 +230,7 @@ struct HeldReplies {
   ) -> Bool {
     let answer = barrier.answered(reply, at: now)?.omitting(view.staleReplicaConnections, at: now)
     conditions.isUnresponsive = false
+    if answer == nil { conditions.connected.failed(confirmedCount: 0, at: Instant(now)) }
     if let (offset, replicas) = answer?.progress {
       lag.observe(offset: offset, replicas, view, at: now)
     }

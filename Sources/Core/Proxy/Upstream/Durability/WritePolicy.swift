@@ -10,6 +10,8 @@ enum WritePolicy: Equatable {
     case count(Int)
     /// Those that a failover could prefer, and at least `durability.minReplicas`.
     case inSync
+    /// Those of a fixed address. See ``ConnectedReplicaWait``.
+    case connected
   }
 
   case async
@@ -22,7 +24,9 @@ enum WritePolicy: Equatable {
     }
     let replicas: Replicas =
       switch configured {
-      case .all: configuration.usesInSyncSet ? .inSync : .all
+      case .all where configuration.usesInSyncSet:
+        configuration.knowsReplicas ? .inSync : .connected
+      case .all: .all
       case .count(let count): .count(count)
       }
     self = .replicated(replicas, timeoutMilliseconds: timeout)
@@ -47,6 +51,7 @@ enum WritePolicy: Equatable {
       case .all: "ALL"
       case .count(let count): "\(count)"
       case .inSync: "IN-SYNC"
+      case .connected: "CONNECTED"
       }
     return "REPLICATED REPLICAS \(name) TIMEOUT \(timeout)"
   }

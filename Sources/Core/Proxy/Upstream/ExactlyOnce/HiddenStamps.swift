@@ -37,13 +37,19 @@ struct HiddenStamps {
     return command
   }
 
-  /// Returns the command that ``rewritten(_:_:hiding:)`` was given; nil for any other script.
-  static func original(of arguments: RequestArguments) -> [UInt8]? {
+  /// Where the command that ``rewritten(_:_:hiding:)`` was given begins; nil for any other command.
+  static func start(ofCommandIn arguments: RequestArguments) -> Int? {
     guard arguments.count > 4, arguments.matches(0, "EVAL_RO"),
       scripts[String(decoding: arguments[4], as: UTF8.self).uppercased()] == Array(arguments[1])
     else { return nil }
+    return 4
+  }
+
+  /// Returns that command.
+  static func original(of arguments: RequestArguments) -> [UInt8]? {
+    guard let start = start(ofCommandIn: arguments) else { return nil }
     var command: [UInt8] = []
-    command.writeCommand(Array(arguments.copied[4...]))
+    command.writeCommand(Array(arguments.copied[start...]))
     return command
   }
 }

@@ -20,6 +20,7 @@ struct Unanswered {
   /// The keys whose values determine its reply or what it stores elsewhere.
   var sources: KeyHashes
   var effect = WriteEffect.other
+  var retryReply = RetryReply.mayDiffer
   var evidence = RecoveryEvidence()
 }
 

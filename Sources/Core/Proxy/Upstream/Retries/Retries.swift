@@ -18,6 +18,10 @@ struct Retries: UpstreamComponent {
     unconfirmed: UnconfirmedError? = nil
   ) {
     guard due.kind.hasPosition || due.kind == .keysScan else { return }
+    // The retry may reach another process.
+    let restartedScan =
+      due.position < client.scansEnd ? reader.withArguments(bytes, ProcessCursor.restarted) : nil
+    let bytes = due.kind == .client ? restartedScan ?? bytes : bytes
     // The reads before the call may be stale by the time of the retry.
     if due.kind == .sessionCall, let run = client.sessionRuns[due.position] {
       run.origin.leadReplies = nil

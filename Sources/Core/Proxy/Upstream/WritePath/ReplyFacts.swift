@@ -30,6 +30,8 @@ struct ReplyFacts {
   var arrived: Instant
   /// The replicas that must have the write, if any.
   var replicas: WritePolicy.Replicas?
+  /// Whether the reply waits briefly for the connected replicas instead, and is then released.
+  var awaitsConnected = false
   var timeout: Milliseconds
   /// `failover.waitMilliseconds`, if the reply may also wait for a failover.
   var failoverWait: Milliseconds = 0
@@ -47,6 +49,7 @@ struct ReplyFacts {
     guard purpose != .wait, let replicas, !progress.isOnPromotable else { return false }
     switch replicas {
     case .inSync: return true
+    case .connected: return false
     case .all: return replication.hasRoster
     case .count:
       return replication.hasRoster && (purpose == .confirmation || replication.hasUnpromotable)
@@ -57,7 +60,7 @@ struct ReplyFacts {
   func wantedCount(of replicas: WritePolicy.Replicas, _ replication: ReplicationFacts) -> Int? {
     let needed =
       switch replicas {
-      case .inSync: 0
+      case .inSync, .connected: 0
       case _ where purpose == .confirmation && replication.hasRoster: 0
       // With no replica, `all` would guarantee nothing.
       case .all: max(1, replication.promotableCount)

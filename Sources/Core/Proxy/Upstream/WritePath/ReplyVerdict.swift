@@ -43,7 +43,11 @@ extension WriteConditions {
 
   /// How many acknowledgements to wait for next; nil if the write has enough.
   @inline(__always) func wantedReplicas(for reply: ReplyFacts) -> Int? {
-    guard let replicas = reply.replicas else { return nil }
+    guard let replicas = reply.replicas else {
+      guard reply.awaitsConnected else { return nil }
+      let count = connected.count(at: reply.arrived)
+      return count > max(0, reply.progress.reachedCount) ? count : nil
+    }
     if reply.effect == .touch, lacksReplicas, replicas == .inSync { return nil }
     return reply.wantedCount(of: replicas, replication)
   }

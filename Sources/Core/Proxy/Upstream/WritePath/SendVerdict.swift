@@ -42,15 +42,15 @@ extension WriteConditions {
 
 // Outside a worker, only the view is known.
 extension MasterView {
-  /// - Parameter minReplicas: 0 unless writes wait for the in-sync set.
-  package func grantsLocks(minReplicas: Int) -> Bool { sendVerdict(.lock, minReplicas) == .send }
+  /// - Parameter minReplicas: `durability.minReplicas`; 0 unless writes wait for the in-sync set.
+  package func grantsLocks(minReplicas: Int?) -> Bool { sendVerdict(.lock, minReplicas) == .send }
 
   package func lacksReplicas(minReplicas: Int) -> Bool {
     sendVerdict(.comparison, minReplicas) == .wait(.replicas)
   }
 
-  private func sendVerdict(_ effect: Effect, _ minReplicas: Int) -> SendVerdict {
-    var conditions = WriteConditions(lacksReplicas: !hasReplicas(atLeast: minReplicas))
+  private func sendVerdict(_ effect: Effect, _ configured: Int?) -> SendVerdict {
+    var conditions = WriteConditions(lacksReplicas: !hasReplicas(atLeast: minReplicas(configured)))
     conditions.follow(self)
     return conditions.sendVerdict(effect, .replicated(.inSync, timeoutMilliseconds: 0))
   }

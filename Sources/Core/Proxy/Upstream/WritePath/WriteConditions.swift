@@ -48,6 +48,7 @@ struct WriteConditions {
   var writeLease = WriteLease.Term.unlimited
   var following = Following.always
   var replication = ReplicationFacts()
+  var connected = ConnectedReplicaWait()
 
   var isFenced: Bool { fence != .none }
 
@@ -65,6 +66,7 @@ struct WriteConditions {
       } ?? .none
     mayBeCutOff = view.mayBeCutOff
     replication.follow(view)
+    connected.connectedCount = view.replicaCount
   }
 }
 
