@@ -11,7 +11,7 @@ from .batch import Job, run_batch
 from .host_trial import PARTITION_SECONDS, HostFault
 from .section import Options, Results, Section, paragraph, spread, table
 from .trial import FREEZE_SECONDS, Client, Fault, Trial
-from .variations import ASYNCHRONOUS, DEFAULT_SETTINGS
+from .variations import ASYNCHRONOUS, OPTED_OUT
 
 ROUNDS = 3
 FAULT_TITLES = {"kill": "Master killed", "host loss": "Master's host lost", "switchover": "Switchover",
@@ -77,7 +77,7 @@ def draw(results: Results) -> str:
 
 HOLDFAST = {"Holdfast, recommended setup": Client(proxy="holdfastd"),
             "Holdfast, asynchronous durability": Client(proxy="holdfastd", init_options=ASYNCHRONOUS),
-            "Holdfast, default settings": Client(proxy="holdfastd", init_options=DEFAULT_SETTINGS)}
+            "Holdfast, asynchronous, without fast failover": Client(proxy="holdfastd", init_options=OPTED_OUT)}
 
 FAILOVER = Section(Comparison({
     **HOLDFAST,

@@ -2,5 +2,5 @@
 """The options of `holdfast init` for the variations of the recommended setup that several sections measure."""
 ASYNCHRONOUS = ("--no-durability",)
 FAST_FAILOVER_ONLY = (*ASYNCHRONOUS, "--no-host-loss")
-# What a daemon does without a file from `holdfast init`.
-DEFAULT_SETTINGS = (*FAST_FAILOVER_ONLY, "--no-fast-failover", "--no-repoint-replicas")
+# Only the servers start a failover.
+OPTED_OUT = (*FAST_FAILOVER_ONLY, "--no-fast-failover", "--no-repoint-replicas")

@@ -105,9 +105,7 @@ class Deployment(topology.Topology):
         return self.nodes[1:]
 
     def node(self, host, port=6379):
-        node = Server("redis.conf.example", host, port)
-        node.set("repl-diskless-sync-delay", 0)
-        return node
+        return Server("redis.conf.example", host, port)
 
     def secret(self, name, text):
         path = os.path.join(self.folder, name)

@@ -100,9 +100,7 @@ def no_replica(deployment):
 
 def recommended(deployment):
     """The settings that `holdfast init` writes."""
-    deployment.settings |= {
-        "failover.fastFailover": "true", "failover.repointReplicas": "true", "failover.hostLossMilliseconds": "600",
-        "durability.mode": "replicated", "durability.replicas": "in-sync"}
+    deployment.settings["failover.hostLossMilliseconds"] = "600"
 
 
 def guarded(deployment):
@@ -254,7 +252,8 @@ FAULTS = (
     Fault("servers that have just started", (), "3 of 3 sentinels", before_failover.start_unacquainted),
     Fault("a node whose guard is waiting", ("not-serving", "node-unreachable"), "its guard is waiting",
           after=before_failover.hold_in_guard),
-    Fault("the examples without repointing", (), "[repoint-off]"),
+    Fault("the examples without repointing", (), "[repoint-off]",
+          lambda d: d.settings.update({"failover.repointReplicas": "false"})),
     Fault("denied commands, which top must count", (), "3 of 3 sentinels", harm=own_errors_in_top),
     Fault("the examples on loopback, without passwords", (), "3 of 3 sentinels", on_loopback_without_passwords),
     Fault("sentinels with two addresses each", (), "3 of 3 sentinels", sentinels_named_twice),

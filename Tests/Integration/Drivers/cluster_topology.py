@@ -64,7 +64,7 @@ class Shard:
 class ClusterTopology(topology.Topology):
     """Replaces the Sentinel deployment of the base class. Crashes and failovers affect the first shard."""
 
-    # `holdfast init` turns on durability only with two.
+    # With two, writes stay protected after the loss of a node.
     replicas_per_shard = 2
 
     def __init__(self) -> None:

@@ -12,11 +12,14 @@ CONNECTION_SECTIONS = ("sentinel", "cluster", "redis", "listen")
 
 
 def settings(holdfastd: str, addresses: Iterable[tuple[str, int]], options: Iterable[str] = ()) -> list[str]:
-    """Runs the `holdfast` beside this daemon, and returns the features that it turned on, as `key=value`.
+    """Runs the `holdfast` beside this daemon, and returns the settings that it wrote, as `key=value`.
 
-    Raises RuntimeError if init leaves a feature off that `options` does not decline, as it does while a master has
-    fewer than two connected replicas.
+    Raises RuntimeError if init leaves a feature off that `options` does not decline.
     """
+    # The labs decide when a node restarts, and their own connections to the master write no data.
+    options = ["--safe-restarts", *options]
+    if not {"--no-host-loss", "--no-fast-failover"} & set(options):
+        options.append("--host-loss")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")}
     with tempfile.TemporaryDirectory(prefix="holdfast-init-") as directory:
         path = Path(directory, "holdfastd.yaml")

@@ -34,7 +34,8 @@ NO_DURABILITY = ("--no-durability",)
 class Case:
     check: Callable[[HostLab, list[str]], Symptoms]
     setup: Setup
-    init_options: tuple[str, ...] = ()
+    # With None, the daemons get only the servers' addresses.
+    init_options: tuple[str, ...] | None = ()
     # A control repeats a case with one feature off, and passes only if the check then reports this symptom.
     control_symptom: str | None = None
 
@@ -128,10 +129,24 @@ def _consecutive_faults(plain: Setup) -> Iterator[tuple[str, Case]]:
             partial(fault_pairs.check, plan), replace(setup, seed=seed, has_lowest_sentinel_on_master=seed % 3 == 2))
 
 
+def _only_addresses(plain: Setup) -> Iterator[tuple[str, Case]]:
+    faults = (host_faults.outage, host_faults.crash, host_faults.power_cut, host_faults.slowness, host_faults.restart)
+    for replicas, name in (2, "two replicas"), (1, "one replica"):
+        setup = replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS, replicas=replicas)
+        steps = {f"{step} of host {step.host}": step
+                 for step in (fault_pairs.Step(fault, host, 8) for fault in faults for host in (0, 1))}
+        for title, step in {**steps, "switchover": fault_pairs.Step(host_faults.switchover, 0)}.items():
+            plan = fault_pairs.Plan((0, 1, 2), (step,), spreads_masters=False)
+            yield f"only addresses, {name}, {title}", Case(partial(fault_pairs.check, plan), setup, None)
+        for title in "kill", "crash and restart, busy disk":
+            yield f"only addresses, {name}, unguarded {title}", Case(
+                partial(event_check.check, EVENTS[title]), replace(plain, replicas=replicas), None)
+
+
 def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     plain = Setup(mode == "cluster", SERVER_TIMEOUT_MILLISECONDS)
     secured = replace(plain, uses_tls=True, uses_acls=True)
-    # A cluster with one replica per shard is common. It cannot lose a node with in-sync durability.
+    # A cluster with one replica per shard is common.
     small = replace(plain, replicas=1) if plain.is_cluster else plain
     events = {name: Case(partial(event_check.check, event), replace(plain, has_small_disk=event.needs_small_disk))
               for name, event in reversed(EVENTS.items())}
@@ -148,6 +163,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield from ((f"guarded start, {name}", case) for name, case in _starts(plain))
     yield from ((f"handover, {name}", case) for name, case in _switchovers(plain))
     yield from _consecutive_faults(plain)
+    yield from _only_addresses(plain)
     if plain.is_cluster:
         yield "guarded crash of two masters", Case(partial(event_check.check, LOST_MAJORITY), plain)
     yield "false alarms", Case(false_alarms, plain)

@@ -22,7 +22,7 @@ class Guards:
         self._logs: dict[Server, list[str]] = {}
         self.config = f"{lab.folder}/guard.yaml"
         self.finish(self._run(SERVER_HOSTS[0], "init", *(seed.address for seed in lab.seeds), *lab.login_options(),
-                              "--output", self.config))
+                              "--safe-restarts", "--output", self.config))
 
     def _run(self, host: str, *arguments: str) -> Process:
         tool, name = str(Path(topology.holdfastd_program()).with_name("holdfast")), f"guard{next(self._numbers)}"

@@ -68,7 +68,7 @@ def parse_arguments() -> argparse.Namespace:
 
 def run_case(lab: HostLab, name: str) -> Result:
     case, began = CASES[name], time.monotonic()
-    symptoms = case.check(lab, lab.recommended_settings(case.init_options))
+    symptoms = case.check(lab, [] if case.init_options is None else lab.recommended_settings(case.init_options))
     problems, depends_on_timing = (
         verdict.judge_control(symptoms, case.control_symptom) if case.control_symptom
         else verdict.judge(symptoms))

@@ -52,6 +52,8 @@ struct Deployment {
     var configuration = ProxyConfiguration()
     if kind == .cluster { configuration.cluster = ClusterOptions(foldsDatabases: false) }
     guard isRecommended else { return configuration }
+    configuration.durability = .replicated(.all, timeoutMilliseconds: 15_000)
+    (configuration.usesInSyncSet, configuration.sessionLeaseMilliseconds) = (true, 5000)
     for setting in Feature.recommended(for: kind).flatMap(\.settings) {
       switch setting {
       case (Feature.fastFailover.key, _), (Feature.repointing.key, _), (Feature.slowNodes.key, _):
@@ -62,14 +64,7 @@ struct Deployment {
         configuration.isExactlyOnce = true
       case ("failover.slowReads", "fail"):
         configuration.retriesSlowReads = false
-      case ("failover.sessionLeaseMilliseconds", let length):
-        configuration.sessionLeaseMilliseconds = Int64(length) ?? 0
-      case (Feature.durability.key, "replicated"):
-        configuration.durability = .replicated(.all, timeoutMilliseconds: 1000)
-      case ("durability.timeoutMilliseconds", let timeout):
-        configuration.durability = .replicated(.all, timeoutMilliseconds: Int64(timeout) ?? 0)
-      case ("durability.replicas", "in-sync"):
-        configuration.usesInSyncSet = true
+      case (Feature.durability.key, "replicated"): break
       default:
         throw BenchmarkError(description: "add \(setting.key): \(setting.value) to \(#fileID)")
       }
