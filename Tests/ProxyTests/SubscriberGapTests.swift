@@ -96,6 +96,17 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func aShardsFirstVerificationClosesNoSubscriber() {
+    let cluster = FakeCluster(isPublished: false) { $0.closesSubscribers = true }
+    cluster.unverified = [2]
+    cluster.publish()
+    let client = subscribed(cluster.rig, "SUBSCRIBE x")
+    cluster.unverified = []
+    cluster.publish()
+    cluster.rig.advance(Self.quiet + 1000)
+    #expect(!client.isClosed)
+  }
+
   @Test(arguments: ["/1.celery.pidbox", "{celery}/0.celeryev/worker.*"])
   func aCeleryWorkerStaysConnected(pattern: String) {
     let master = FakeMaster()

@@ -15,7 +15,8 @@ extension ClusterRouter {
         continue
       }
       let isSwitchover = new.isFormerMasterResponsive && served.map { $0 + 1 } == new.generation
-      (hasReturned, hasFailed) = (true, hasFailed || !isSwitchover)
+      // After the daemon's start, the shards are verified one by one.
+      (hasReturned, hasFailed) = (true, hasFailed || served != nil && !isSwitchover)
     }
     guard hasReturned else { return }
     for client in clients.all
