@@ -51,9 +51,12 @@ struct ShardReplicas: Sendable, Equatable {
     members = followers.map { follower in
       let node = probes.identity(of: follower)
       // A firewall that cuts this host and the master off can reject connections too.
+      // Redis never flags a node as failed once another has taken its address.
+      let isRefusing = probes.result(at: follower.address) == .failed(.refused)
       let hasCrashed =
-        probes.result(at: follower.address) == .failed(.refused)
-        && (!hasOneCandidate || absent.isPromotionRuledOut(follower))
+        hasOneCandidate
+        ? (isRefusing || follower.address == nil) && absent.isPromotionRuledOut(follower)
+        : isRefusing
       var member = Member(
         address: follower.address, isPromotable: follower.allowsFailover,
         isDown: follower.isFailed || hasCrashed,
