@@ -75,7 +75,7 @@ struct Discovery {
     warnings.append(
       "This configuration uses a single Redis without Sentinel, so it cannot fail over. If the "
         + "deployment has sentinels, run this command with their addresses.")
-    return Servers()
+    return Servers(shards: [(address, [])])
   }
 
   /// The first server that answers, and its mode: `sentinel`, `cluster` or `standalone`.
