@@ -7,9 +7,15 @@ enum OutageCause: Sendable, Equatable {
   /// The sentinels name a master that is a replica. They replace it 20 s later than a dead one
   /// (`sentinel.c`, `sentinelCheckSubjectivelyDown`).
   case masterIsReplica(NodeAddress, masterName: String)
+  /// The master has restarted, and is held because this replica has newer data.
+  case heldMaster(replica: NodeAddress, masterName: String)
 
   init?(_ input: TrackerInput) {
     guard !input.view.isServing else { return nil }
+    if case .stale(let replica, _) = input.restart?.verdict {
+      self = .heldMaster(replica: replica, masterName: input.configuration.masterName)
+      return
+    }
     guard let master = input.candidate?.claim.address ?? input.generation?.address else {
       guard input.sentinels.reachable.isEmpty,
         input.sentinels.own.contains(where: { $0.failure?.isConnectionFailure == true })
@@ -58,6 +64,10 @@ extension TrackerStatus {
         + "it back: `journalctl -u \(unit)` on its host shows why. If the wait does not end, "
         + "create the file holdfast-force-start in the data directory of the node with the newest "
         + "data; writes that it lacks are then lost. See guides/cold-start.md."
+    case .heldMaster(let replica, let name):
+      return
+        "If no failover comes, send `SENTINEL FAILOVER \(name)` to one sentinel. If it answers "
+        + "NOGOODSLAVE, as after a long outage, send `REPLICAOF NO ONE` to \(replica)."
     case .masterIsReplica(let node, let name):
       return "The sentinels name \(node) as the master, but it is a replica, as after a restart "
         + "with an outdated `replicaof`. They replace it after about 30 s. To do that now, send "
