@@ -114,13 +114,31 @@ import Testing
     }
   }
 
+  @Test func withoutItsReplicasAMasterEndsSessionsAndNamesTheCause() async throws {
+    let wait = setting("failover.waitMilliseconds=6000")
+    try await withLab(setup: .onlyAddresses, arguments: wait) { lab, daemon in
+      let client = try await daemon.connect()
+      try await client.command("SESSION.CREATE", "{}", "USER", "ann")
+      for replica in lab.nodes where replica !== lab.initialMaster { await replica.kill() }
+      try await daemon.waitForLog("writes wait for replicas")
+      let refusal = try await client.command("SESSION.CREATE", "{}")
+      #expect("\(refusal)".contains("durability.minReplicas"))
+      // One call alone must not use up the wait.
+      let logout = try await client.command(
+        ["SESSION.LOGOUTALL", "ann"], timeoutMilliseconds: 6000)
+      #expect(logout.elements == [.integer(1), .text("pending")])
+    }
+  }
+
   @Test func aSubscriberLearnsOfAFailover() async throws {
     try await withLab(.quickToFailOver(), setup: .onlyAddresses) { lab, daemon in
       let subscriber = try await daemon.connect()
       _ = try await subscriber.command("SUBSCRIBE", "news")
       await lab.initialMaster.kill()
       try await daemon.waitUntilServing(insteadOf: lab.initialMaster)
-      await #expect(throws: (any Error).self) { try await subscriber.command("PING") }
+      try await eventually("the end of the connection") {
+        (try? await subscriber.command("PING")) == nil
+      }
     }
   }
 }

@@ -22,6 +22,17 @@ import Testing
     #expect((shard.send("SET a 1", for: 4000) == ["+OK"]) == continues)
   }
 
+  /// Such a master may serve a user whose ACL forbids the barrier.
+  @Test func aMasterWithoutReplicasIsNotAskedAboutThem() {
+    let shard = InSyncShard(replicas: [], minReplicas: nil)
+    var view = shard.rig.worker.view
+    view.replicaCount = 0
+    shard.rig.worker.masterChanged(view, nowMilliseconds: shard.rig.now)
+    shard.redis.server.log = []
+    #expect(shard.send("SET a 1", for: 20) == ["+OK"])
+    #expect(shard.redis.server.log == ["SET a 1"])
+  }
+
   @Test func aReplicaThatHasLostItsLinkIsAwaitedWhileTheSentinelsMissTheMaster() {
     for isMasterUp in [false, true] {
       let member = ReplicaRoster.Member(

@@ -30,9 +30,9 @@ extension Upstream {
 
   /// Why a call is not sent to a verified master; nil unless the session lease is the reason.
   func sessionLeaseReason(for run: SessionRun) -> String? {
-    guard view.isServing, !sessionLease.covers(Instant(now)), needsSessionLease(run) else {
-      return nil
-    }
+    guard view.isServing, awaitsSessionLease, !sessionLease.covers(Instant(now)),
+      needsSessionLease(run)
+    else { return nil }
     return "neither a replica nor a majority confirms the master, so it may lack recent logouts "
       + "(failover.sessionLeaseMilliseconds)"
   }

@@ -318,7 +318,8 @@ package struct LockTable: Sendable {
   private func refusal(_ entry: Entry, _ now: Int64) -> SessionReply {
     guard mayGrant(entry) else {
       return .error(
-        "\(ErrorWord.noMaster) locks cannot be granted without a verified master; try again later")
+        "\(ErrorWord.noMaster) locks cannot be granted without a verified master and enough "
+          + "replicas; try again later")
     }
     let until = entry.heldUntilMilliseconds ?? now
     let left =

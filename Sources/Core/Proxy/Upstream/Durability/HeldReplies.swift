@@ -71,6 +71,7 @@ struct HeldReplies {
   /// - Parameter configured: `durability.minReplicas`.
   mutating func requireReplicas(_ configured: Int?, _ view: MasterView) {
     minReplicas = view.minReplicas(configured)
+    conditions.isAlone = minReplicas == 0 && view.listedReplicaCount == 0 && view.replicaCount == 0
   }
 
   /// Holds the replies to writes until a fresh view arrives.

@@ -48,7 +48,7 @@ extension WriteConditions {
       let count = connected.count(at: reply.arrived)
       return count > max(0, reply.progress.reachedCount) ? count : nil
     }
-    if reply.effect == .touch, lacksReplicas, replicas == .inSync { return nil }
+    if replicas == .inSync, isAlone || reply.effect == .touch && lacksReplicas { return nil }
     return reply.wantedCount(of: replicas, replication)
   }
 
@@ -62,6 +62,10 @@ extension WriteConditions {
     // For an in-sync write, the timeout applies only to a shortage of replicas. Otherwise the write
     // waits for a failover, or for a replica to leave the set, like any other request.
     if reply.isInSyncWrite, !lacksReplicas { return reply.latestEnd }
+    // A revocation stays pending until a replica has it, and may take several calls.
+    if reply.content == .revocation, reply.isInSyncWrite {
+      return min(reply.latestEnd, reply.arrived + ReplicaGate.shortageMax)
+    }
     // Such a reply is delivered even if unconfirmed, so it waits as long as a write can.
     if reply.content.acknowledgesUnconfirmed, reply.isInSyncWrite || awaitsWriteLease(reply) {
       return reply.latestEnd

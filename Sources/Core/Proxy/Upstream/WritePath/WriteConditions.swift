@@ -39,6 +39,8 @@ struct WriteConditions {
   var isViewStale = false
   /// Whether the ``ReplicaGate`` is closed.
   var lacksReplicas = false
+  /// Whether the master has no replica and needs none, so that a ``Barrier`` could add nothing.
+  var isAlone = false
   /// Whether the master has stopped answering writes. Further ones would only become uncertain.
   var isUnresponsive = false
   /// See ``HeldMemory``.
