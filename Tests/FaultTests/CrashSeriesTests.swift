@@ -5,11 +5,11 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// `failover.hasten` at several hosts, and a service that crashes again and again. The killed
+/// Fast failover at several hosts, and a service that crashes again and again. The killed
 /// master comes back at any moment, also in the middle of its replacement.
 @Suite("Repeated crashes with fast failover on several hosts", .faultTest)
 struct CrashSeriesTests {
-  private static let hastened = setting("failover.hasten=refused")
+  private static let hastened = setting("failover.fastFailover=true")
   private static let options = TopologyOptions {
     $0.downAfterMilliseconds = 3000
     $0.failoverTimeoutMilliseconds = 4000

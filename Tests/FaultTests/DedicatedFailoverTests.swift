@@ -22,7 +22,7 @@ struct DedicatedFailoverTests {
 
   @Test("Transactions, WATCH, blocking commands, subscriptions, tracking, scripts")
   func acrossFailover() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(arguments: setting("failover.onLostSubscription=restore")) { lab, daemon in
       let old = lab.initialMaster
       let clients = try await Clients(daemon)
       let digest = try await clients.prepare()

@@ -124,7 +124,8 @@ import Testing
   }
 
   @Test func aShardWithoutItsReplicaFollowsMinReplicas() async throws {
-    let strict = Self.inSync + setting("failover.waitMilliseconds=1000", "sessions.idStorage=plain")
+    let strict = setting(
+      "durability.minReplicas=1", "failover.waitMilliseconds=1000", "sessions.idStorage=plain")
     try await ClusterRig.with(.slowToFailOver, arguments: strict) { rig in
       let (shard, app) = (rig.shards[0], try await rig.connect())
       let (key, id) = (try shard.key("key"), try shard.name("session-without-replica"))
@@ -147,7 +148,7 @@ import Testing
       #expect(try await app.ask("SESSION.GET \(id)").elements != nil)
       #expect(try await app.elements("SESSION.DESTROY \(id)").last?.text == "pending")
 
-      let lenient = Self.inSync + setting("durability.minReplicas=0", "sessions.idStorage=plain")
+      let lenient = setting("sessions.idStorage=plain")
       try await rig.withAnotherDaemon(arguments: lenient) { other in
         let app = try await other.connect()
         try await app.expect("SESSION.GET \(id)", .null)

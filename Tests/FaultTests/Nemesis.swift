@@ -31,7 +31,7 @@ struct Nemesis: Sendable {
       $0.downAfterMilliseconds = isPatient ? 4000 : 1000
       $0.failoverTimeoutMilliseconds = 4000
     }
-    let arguments = random.chance(50) ? setting("failover.hasten=refused") : []
+    let arguments = random.chance(50) ? setting("failover.fastFailover=true") : []
     print("nemesis: HOLDFAST_SEED=\(seed), \(isRelayed ? "relays" : "no relays"), \(arguments)")
     let generator = random
     try await withLab(options, setup: .optedOut, arguments: arguments) { lab, steady in

@@ -22,7 +22,7 @@ import Testing
     try await withLab { lab, daemon in
       try await expect(
         "status --wait-redundant 0", daemon, exits: 0, saying: "Redundancy protected")
-      try await expect("status", daemon, saying: "Durability replicated (in-sync, minReplicas 1")
+      try await expect("status", daemon, saying: "Durability replicated (in-sync, minReplicas auto")
 
       _ = try await lab.initialMaster.query(["CONFIG", "SET", "min-replicas-to-write", "2"])
       try await expect("status", daemon, exits: 0, saying: "than min-replicas-to-write (2)")

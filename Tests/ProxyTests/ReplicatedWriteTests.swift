@@ -178,9 +178,11 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  @Test func forbiddenPublishNeverConfirmsWrite() {
+  @Test func forbiddenBarrierNeverConfirmsWrite() {
     let master = FakeMaster()
-    master.fault = { line, _ in line.hasPrefix("PUBLISH") ? .error("NOPERM channel") : nil }
+    master.fault = { line, _ in
+      line.hasPrefix("PUBLISH") || line.hasPrefix("EVAL") ? .error("NOPERM denied") : nil
+    }
     let rig = rig(master)
     let client = rig.connect()
     rig.push(client, "SET a 1")

@@ -9,7 +9,8 @@ struct ClusterDurabilityTests {
   @Test("One shard's replica is frozen")
   func frozenReplica() async throws {
     let arguments = setting("sessions.idStorage=plain", "sessions.confirmationMilliseconds=1500")
-    try await ClusterRig.with(.slowToFailOver, arguments: arguments) { rig in
+    try await ClusterRig.with(.slowToFailOver, setup: .withoutDurability, arguments: arguments) {
+      rig in
       try await Self.replicatedWritesSucceed(rig, on: rig.shards)
       try rig.shards[0].replica.freeze()
       await rig.run(

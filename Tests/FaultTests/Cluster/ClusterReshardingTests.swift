@@ -17,7 +17,7 @@ struct ClusterReshardingTests {
 
   @Test("A slot stays open with some of its keys moved")
   func openSlot() async throws {
-    try await ClusterRig.with { rig in
+    try await ClusterRig.with(arguments: setting("failover.onLostSubscription=restore")) { rig in
       await rig.run(
         Self.singleKeyCommandsFindTheirKeys, Self.pipelinedWritesKeepTheirOrder,
         Self.incrementsKeepTheirOrderWhileTheKeyMoves, Self.scriptIsLoadedAtTheImportingNode,
