@@ -29,7 +29,7 @@ package enum ReplayTrust: Equatable, Sendable {
 
   /// Applies an examination. Nodes that did not answer count for nothing.
   package mutating func update(with nodes: [DeploymentFacts.Server]) {
-    let replays = nodes.filter { $0.info["aof_enabled"] != nil }.map(\.transactionReplay)
+    let replays = nodes.filter { !$0.info.isEmpty }.map(\.transactionReplay)
     guard !replays.isEmpty else { return }
     if replays.contains(.skipped) {
       self = self == .unexamined || self == .refused ? .refused : .doubtful

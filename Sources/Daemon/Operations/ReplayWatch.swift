@@ -75,9 +75,9 @@ package final class ReplayWatch: Sendable {
     let unknown =
       "durability.exactlyOnce is suspended until the nodes' ACL allows +acl|dryrun, which shows "
       + "whether a restart would keep its writes"
-    guard trust != .complete,
-      let warning = TransactionReplay.warning(about: nodes) ?? (wantsStamps ? unknown : nil)
-    else { return }
+    let outlook = trust == .refused ? "" : " Otherwise holdfastd's next start refuses new sessions."
+    let known = TransactionReplay.warning(about: nodes).map { $0 + outlook }
+    guard trust != .complete, let warning = known ?? (wantsStamps ? unknown : nil) else { return }
     daemon.events.post(
       JournalEvent(.configurationWarning, warning, fields: [("HOLDFAST_REASON", warning)]))
   }

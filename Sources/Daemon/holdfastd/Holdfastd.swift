@@ -101,7 +101,7 @@ struct Holdfastd: AsyncParsableCommand {
   private static func checkUpgrade(_ settings: Settings) async throws {
     let wiring = try Wiring(settings: settings)
     let changes = settings.changedDefaults
-    if !changes.isEmpty { print("These settings are unset, and had another default in 1.3:") }
+    if !changes.isEmpty { print("Unset settings with a new default (see upgrading.md):") }
     for (key, old, new) in changes { print("  \(key): \(new) (was \(old))") }
     guard let problems = await wiring.serverProblems(settings) else {
       // EX_UNAVAILABLE.

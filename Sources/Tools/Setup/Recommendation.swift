@@ -114,7 +114,7 @@ package struct Recommendation {
     }
   }
 
-  /// Why a feature that nobody has declined is off. One that merely lacks a permission stays on,
+  /// Why a feature is off although it was not declined. One that merely lacks a permission stays on,
   /// because it works as soon as that is granted.
   ///
   /// - Parameter isChosen: Whether an option or the previous file asks for it.

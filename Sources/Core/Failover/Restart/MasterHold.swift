@@ -2,7 +2,8 @@
 
 /// A request to keep a restarted master from serving its replicas and clients until it is replaced.
 package struct MasterHold: Hashable, Sendable {
-  /// How long replacing a held master can take. Outlasts Sentinel's default `down-after-milliseconds` and its TILT mode.
+  /// How long replacing a held master can take. Outlasts Sentinel's default
+  /// `down-after-milliseconds` and its TILT mode.
   package static let millisecondsMax: Int64 = 60_000
 
   package let address: NodeAddress
