@@ -29,10 +29,13 @@ class Response:
     cookies: dict  # The cookies that the response sets. None means deleted.
 
 
+def cookie_attributes(header: str) -> dict[str, str]:
+    return {key.strip().lower(): text for key, _, text in (each.partition("=") for each in header.split(";")[1:])}
+
+
 def parse_cookie(header):
-    pair, *attributes = header.split(";")
-    name, _, value = pair.strip().partition("=")
-    options = {key.strip().lower(): text for key, _, text in (each.partition("=") for each in attributes)}
+    name, _, value = header.split(";")[0].strip().partition("=")
+    options = cookie_attributes(header)
     if "max-age" in options:
         is_deleted = int(options["max-age"]) <= 0
     else:
@@ -47,6 +50,7 @@ class Browser:
 
     def __init__(self, app, cookies=(), address="127.0.0.1", agent="conformance", route="/do"):
         self.app, self.cookies, self.address, self.agent, self.route = app, dict(cookies), address, agent, route
+        self.headers = {}
 
     def copy(self, app=None, address=None, route=None):
         """Another client with the same cookies, such as a thief or a request that is already in flight."""
@@ -54,7 +58,7 @@ class Browser:
 
     def send(self, *steps, timeout=TIMEOUT_SECONDS):
         """Returns the open connection, without reading the response."""
-        headers = {"User-Agent": self.agent}
+        headers = {"User-Agent": self.agent, **self.headers}
         if self.cookies:
             headers["Cookie"] = "; ".join(f"{name}={value}" for name, value in self.cookies.items())
         connection = http.client.HTTPConnection("127.0.0.1", self.app.port, timeout, (self.address, 0))

@@ -22,7 +22,7 @@ from registry import SCENARIOS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PACKAGE_TESTS = "package tests"
-for subject in ("lifecycle", "concurrency", "features", "connections", "namespaces", "locks", "visits"):
+for subject in ("lifecycle", "concurrency", "features", "connections", "namespaces", "locks", "defaults", "visits"):
     importlib.import_module(f"scenarios_{subject}")
 
 

@@ -87,9 +87,15 @@ class App:
     def _is_ready(self):
         if self.process.poll() is not None:
             raise Failure(f"the app exited with status {self.process.returncode}")
+        return self._status() == 200
+
+    def has_exited_or_responds(self) -> bool:
+        return self.process.poll() is not None or bool(self._status())
+
+    def _status(self) -> int:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, 30)) as connection:
             connection.request("GET", "/ready")
-            return connection.getresponse().status == 200
+            return connection.getresponse().status
 
     def log(self):
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
@@ -132,6 +138,12 @@ class Site:
             self.used.append(app)
         if is_new:
             app.wait_until_ready()
+        return app
+
+    def launch(self, **settings: object) -> App:
+        """Starts an app that may never become ready. The caller kills it."""
+        app = App(self.lab, self.framework, self.gates, {"url": self.url, **settings})
+        self.used.append(app)
         return app
 
     def kill(self, app):

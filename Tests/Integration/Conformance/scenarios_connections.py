@@ -54,7 +54,7 @@ def check_page_view_cost(site, app, relay, locks=False):
 @scenario(daemon=True)
 def a_page_view_costs_one_read_and_one_write(site):
     check_page_view_cost(site, recorded_app(site), site.recorder)
-    expect(site.recorder.selectors, {None}, "the selectors of an app without a namespace")
+    expect(site.recorder.selectors, {None}, "the selectors of an app with the name -")
 
 
 @scenario(daemon=True)

@@ -73,7 +73,7 @@ def check_only_one_ended(browsers, user, ended, cause):
 
 
 @scenario(daemon=True)
-def apps_without_a_namespace_share_sessions(site):
+def apps_in_the_unnamed_namespace_share_sessions(site):
     user, other = site.new_user(), locking_app(site)
     first, second = site.logged_in(user), site.logged_in(user, other)
     expect((first.copy(other).user(), len(first.devices())), (user, 2), "the other app's user, and the devices")
