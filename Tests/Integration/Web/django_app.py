@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "../../../Sources/Dri
 settings.configure(
     ROOT_URLCONF=__name__, SECRET_KEY="for tests", ALLOWED_HOSTS=["*"], USE_TZ=True, DEBUG_PROPAGATE_EXCEPTIONS=True,
     MIDDLEWARE=["holdfast_django.SessionMiddleware"], SESSION_ENGINE="holdfast_django",
-    HOLDFAST_SOCKET=os.environ["WEB_SOCKET"])
+    HOLDFAST_NAMESPACE="-", HOLDFAST_SOCKET=os.environ["WEB_SOCKET"])
 
 
 def page(request, name):

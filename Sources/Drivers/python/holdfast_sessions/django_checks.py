@@ -16,6 +16,10 @@ from .errors import ConfigurationError
 
 
 def check_settings(**_: Any) -> list[Any]:
+    if not has_engine():
+        return [checks.Warning(
+            "SESSION_ENGINE does not use Holdfast, so device lists and revocation have no effect.",
+            hint='Set SESSION_ENGINE = "holdfast_django".', id="holdfast.W001")]
     found = []
     try:
         options = django_settings.options()
@@ -23,10 +27,6 @@ def check_settings(**_: Any) -> list[Any]:
         django_settings.previous_store()
     except ConfigurationError as error:
         return [checks.Error(str(error), id="holdfast.E001")]
-    if not has_engine():
-        return [checks.Warning(
-            "SESSION_ENGINE does not use Holdfast, so device lists and revocation have no effect.",
-            hint='Set SESSION_ENGINE = "holdfast_django".', id="holdfast.W001")]
     if not has_middleware():
         found.append(checks.Warning(
             "Holdfast's middleware is missing: outages cause status 500, and locks and IP binding have no effect.",

@@ -17,7 +17,7 @@ from django.http import HttpRequest, HttpResponse
 from django.utils.cache import patch_vary_headers
 from django.utils.http import http_date
 
-from . import django_caller
+from . import django_caller, django_checks, django_settings
 from .django_caller import Caller, visitor_of
 from .django_store import SessionStore
 from .errors import error_page, is_outage
@@ -26,6 +26,12 @@ from .visitor import Visitor
 
 class SessionMiddleware(DjangoMiddleware):
     """Replaces Django's middleware, under WSGI and ASGI. Responds with 503 in an outage and 409 to a rejected login."""
+
+    def __init__(self, get_response: Any) -> None:
+        super().__init__(get_response)
+        # Production servers run no system checks, and must not start with an invalid setting either.
+        if django_checks.has_engine():
+            django_settings.options()
 
     def __call__(self, request: HttpRequest) -> Any:
         try:

@@ -37,7 +37,7 @@ class SessionStore(SessionBase):
         data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY, auth.SESSION_KEY)
         self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store(),
                                 lambda: django_settings.labels()[0])
-        if not self._state.options.namespace or self._state.options.namespace_since:
+        if not self._state.options.has_name or self._state.options.namespace_since:
             self._state.revocation_labels = django_settings.labels
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.

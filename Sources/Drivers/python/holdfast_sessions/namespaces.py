@@ -14,6 +14,8 @@ from .operation import text
 Labels = Callable[[], Iterable[str]]
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
+# Selects the sessions of apps without a name.
+UNNAMED = "-"
 OLD_DAEMON = "the namespace setting needs SESSION.IN, which this server lacks; upgrade holdfastd"
 
 

@@ -85,11 +85,14 @@ class Options:
             since = _moment(self.fallback_since)
             _require("fallback_since", since is not None and since <= datetime.now(timezone.utc),
                      'the date of the switch to Holdfast, as "YYYY-MM-DD", and not in the future')
-        if self.namespace not in (None, ""):
+        _require("namespace", self.namespace not in (None, ""),
+                 'set to a name of this app\'s own, such as "shop", or to "-" to keep the sessions of one existing '
+                 "app that had no name")
+        if self.has_name:
             _require("namespace", isinstance(self.namespace, str) and bool(namespaces.NAME.fullmatch(self.namespace)),
                      "up to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit")
         if self.namespace_since not in (None, ""):
-            _require("namespace_since", bool(self.namespace), "set together with namespace")
+            _require("namespace_since", self.has_name, 'set together with a namespace other than "-"')
             _require("namespace_since", namespaces.unix_seconds(self.namespace_since) is not None,
                      'a date, a datetime or ISO 8601 text, such as "2030-01-31T12:00:00Z"')
 
@@ -103,16 +106,22 @@ class Options:
         return cls(**{option: value for option, value in values.items() if value is not None})
 
     @property
+    def has_name(self) -> bool:
+        return self.namespace != namespaces.UNNAMED
+
+    @property
     def selector(self) -> str | None:
         """The first argument of SESSION.IN, or None for the unnamed namespace."""
         since = namespaces.unix_seconds(self.namespace_since)
-        return (self.namespace or None) if since is None else f"{self.namespace}@{since}"
+        if not self.has_name:
+            return None
+        return self.namespace if since is None else f"{self.namespace}@{since}"
 
     @property
     def is_unnamed(self) -> bool:
         """Whether commands currently reach the unnamed namespace, which other apps may share."""
         since = namespaces.unix_seconds(self.namespace_since) or 0
-        return not self.namespace or datetime.now(timezone.utc).timestamp() < since
+        return not self.has_name or datetime.now(timezone.utc).timestamp() < since
 
     @property
     def absolute_seconds(self) -> int:

@@ -85,7 +85,7 @@ def django_browser(socket):
         DEBUG=True, ROOT_URLCONF=__name__, SECRET_KEY="for tests", ALLOWED_HOSTS=["*"], USE_TZ=True,
         INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth", "django.contrib.sessions"],
         MIDDLEWARE=["holdfast_django.SessionMiddleware", f"{__name__}.early_reader"],
-        SESSION_ENGINE="holdfast_django", HOLDFAST_SOCKET=socket, HOLDFAST_SESSION_LOCK=LOCKED)
+        SESSION_ENGINE="holdfast_django", HOLDFAST_SOCKET=socket, HOLDFAST_NAMESPACE="-", HOLDFAST_SESSION_LOCK=LOCKED)
     django.setup()
     import holdfast_django
     from django.http import HttpResponse
@@ -130,7 +130,7 @@ def flask_browser(socket):
     import holdfast_flask
     app = flask.Flask(__name__)
     app.testing = True  # Exceptions reach the caller.
-    holdfast = holdfast_flask.Holdfast(app, socket, lock=LOCKED)
+    holdfast = holdfast_flask.Holdfast(app, socket, lock=LOCKED, namespace="-")
 
     @app.get("/<name>")
     def page(name):
@@ -292,7 +292,7 @@ def check_cookie():
     import holdfast_flask
     app = flask.Flask(__name__)
     app.config.update(SESSION_COOKIE_SECURE=True, SESSION_COOKIE_SAMESITE="None", SESSION_COOKIE_PARTITIONED=True)
-    holdfast_flask.Holdfast(app, sys.argv[2])
+    holdfast_flask.Holdfast(app, sys.argv[2], namespace="-")
 
     @app.get("/<name>")
     def page(name):

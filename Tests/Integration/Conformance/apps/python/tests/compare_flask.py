@@ -45,6 +45,8 @@ class FlaskTests(comparison.Comparison, unittest.TestCase):
     def app(self, store):
         app = flask.Flask(__name__)
         app.config.update(SECRET_KEY="for tests", TESTING=True, HOLDFAST_URL=support.URL)
+        if store == "holdfast":
+            app.config["HOLDFAST_NAMESPACE"] = "-"
         if store != "stock":
             importlib.import_module(f"{store}_flask").Holdfast(app)
         flask_login.LoginManager(app).user_loader(User)

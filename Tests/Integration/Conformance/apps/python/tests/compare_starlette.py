@@ -33,9 +33,9 @@ class StarletteTests(comparison.Comparison, unittest.TestCase):
         super().setUp()
         self.runner = self.enterContext(asyncio.Runner())
         self.apps = {"stock": sessions.SessionMiddleware(self.view, "for tests")}
-        for store in ("holdfast", "previous"):
+        for store, options in (("holdfast", {"namespace": "-"}), ("previous", {})):
             driver = importlib.import_module(f"{store}_starlette")
-            holdfast = driver.Holdfast(support.URL, user_key="user")
+            holdfast = driver.Holdfast(support.URL, user_key="user", **options)
             self.addCleanup(self.runner.run, holdfast.close())
             self.apps[store] = driver.SessionMiddleware(self.view, holdfast)
 

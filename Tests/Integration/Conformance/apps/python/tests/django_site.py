@@ -16,7 +16,7 @@ settings.configure(
     DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": os.path.join(support.FOLDER.name, "db")}},
     PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"],
     MIDDLEWARE=["holdfast_django.SessionMiddleware", "django.contrib.auth.middleware.AuthenticationMiddleware"],
-    SESSION_ENGINE="holdfast_django", HOLDFAST_SOCKET=support.URL)
+    SESSION_ENGINE="holdfast_django", HOLDFAST_SOCKET=support.URL, HOLDFAST_NAMESPACE="-")
 django.setup()
 call_command("migrate", verbosity=0)
 actions = []

@@ -10,13 +10,12 @@ from fastapi import APIRouter, FastAPI
 from starlette.middleware.gzip import GZipMiddleware
 
 from holdfast_sessions.lock_policy import policy_of
-from holdfast_sessions.options import Options
 from holdfast_starlette import Holdfast, SessionMiddleware, session_lock, session_lock_exempt
 
 
 class LockPolicyTests(unittest.IsolatedAsyncioTestCase):
     async def test_included_and_mounted_endpoints(self):
-        key, holdfast = support.create("{}"), Holdfast(support.URL)
+        key, holdfast = support.create("{}"), Holdfast(support.URL, namespace="-")
         self.addAsyncCleanup(holdfast.close)
         app, mounted, outer, inner = FastAPI(), FastAPI(), APIRouter(), APIRouter()
 
@@ -45,5 +44,5 @@ class LockPolicyTests(unittest.IsolatedAsyncioTestCase):
             def post(self, request):
                 pass
 
-        policies = [policy_of(Cart.as_view(), method, True, Options()) for method in ("GET", "POST")]
+        policies = [policy_of(Cart.as_view(), method, True, support.unnamed()) for method in ("GET", "POST")]
         self.assertEqual(policies, [(False, None), (True, 2)])

@@ -13,6 +13,7 @@ from unittest import mock
 import redis
 
 from holdfast_sessions.address import PROTOCOL
+from holdfast_sessions.options import Options
 
 URL = os.environ["APP_URL"]
 PASSWORD_URL = os.environ["APP_PASSWORD_URL"]
@@ -27,6 +28,11 @@ def connect(database=0):
 
 
 call = connect().execute_command
+
+
+def unnamed(*arguments, **options):
+    """Returns options for the unnamed namespace, which `call` and `create` use too."""
+    return Options(*arguments, **{"namespace": "-", **options})
 
 
 def unique():

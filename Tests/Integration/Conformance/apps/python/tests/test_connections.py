@@ -18,7 +18,6 @@ from holdfast_sessions.address import Address
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
 from holdfast_sessions.operation import send
-from holdfast_sessions.options import Options
 from holdfast_sessions.visitor import Visitor
 
 MODULES = ("holdfast_django", "holdfast_flask", "holdfast_starlette")
@@ -49,7 +48,7 @@ class SettingTests(unittest.TestCase):
         ]
         for url, expected in cases:
             with self.subTest(url):
-                address = Address.parse(Options(url))
+                address = Address.parse(support.unnamed(url))
                 self.assertEqual({name: address.arguments[name] for name in expected}, expected)
                 self.assertNotIn("p@ss", repr(address))
 
@@ -59,7 +58,7 @@ class SettingTests(unittest.TestCase):
                     "redis://:%s#@127.0.0.1", "unix://%s/a.sock", "redis://127.0.0.1?decode_responses=%s", "memory://%s"):
             with self.subTest(url):
                 with self.assertRaises(ConfigurationError) as raised:
-                    Address.parse(Options(url % password))
+                    Address.parse(support.unnamed(url % password))
                 self.assertNotIn(password, "".join(traceback.format_exception(raised.exception)))
 
     def test_invalid_settings_are_named(self):
@@ -69,7 +68,7 @@ class SettingTests(unittest.TestCase):
         for name, values in cases.items():
             for value in values:
                 with self.subTest(name=name, value=value), self.assertRaisesRegex(ConfigurationError, name):
-                    Options(**{name: value})
+                    support.unnamed(**{name: value})
 
     def test_only_ip_addresses_are_sent(self):
         addresses = ("", None, "testclient", "127.0.0.1, 127.0.0.2", "fe80::1%lo")
@@ -80,10 +79,10 @@ class ConnectionTests(unittest.TestCase):
     def test_passwords(self):
         for run in (run_blocking, run_async):
             with self.subTest(run.__name__):
-                self.assertEqual(run(Options(support.PASSWORD_URL), "ECHO", "a"), b"a")
+                self.assertEqual(run(support.unnamed(support.PASSWORD_URL), "ECHO", "a"), b"a")
                 password = support.unique()
                 with self.assertLogs("holdfast_sessions") as log, self.assertRaises(redis.RedisError) as raised:
-                    run(Options(support.PASSWORD_URL, password), "ECHO", "a")
+                    run(support.unnamed(support.PASSWORD_URL, password), "ECHO", "a")
                 self.assertTrue(is_outage(raised.exception))
                 self.assertIn("check the password setting", log.output[0])
                 self.assertNotIn(password, log.output[0])
@@ -95,7 +94,7 @@ class ConnectionTests(unittest.TestCase):
         for run in (run_blocking, run_async):
             with self.subTest(run.__name__):
                 with self.assertLogs("holdfast_sessions") as log, self.assertRaises(redis.ResponseError) as raised:
-                    run(Options(relay.path), "SESSION.GET", session_id)
+                    run(support.unnamed(relay.path), "SESSION.GET", session_id)
                 self.assertNotIn(session_id, log.output[0] + "".join(traceback.format_exception(raised.exception)))
                 self.assertIn("connect to holdfastd", log.output[0])
 
@@ -105,7 +104,7 @@ class ConnectionTests(unittest.TestCase):
             yield from send("ECHO", "a")
             raise SessionBusyError("LOCKBUSY")
 
-        options = Options(support.PASSWORD_URL)
+        options = support.unnamed(support.PASSWORD_URL)
         for run in (Client(options).run, lambda operation: asyncio.run(AsyncClient(options).run(operation))):
             with self.assertLogs("holdfast_sessions") as log, self.assertRaises(SessionBusyError):
                 run(refused_save())
@@ -121,12 +120,13 @@ class ConnectionTests(unittest.TestCase):
         port, trust = support.Relay(self, context).port, f"?ssl_ca_certs={certificate}"
         for run in (run_blocking, run_async):
             with self.subTest(run.__name__):
-                self.assertEqual(run(Options(f"rediss://127.0.0.1:{port}{trust}"), "ECHO", "a"), b"a")
+                self.assertEqual(run(support.unnamed(f"rediss://127.0.0.1:{port}{trust}"), "ECHO", "a"), b"a")
                 for url in (f"rediss://127.0.0.1:{port}", f"rediss://localhost:{port}{trust}"):
-                    self.assertRaises(redis.ConnectionError, run, Options(url), "ECHO", "a")
+                    self.assertRaises(redis.ConnectionError, run, support.unnamed(url), "ECHO", "a")
 
     def test_a_child_process_has_its_own_connection(self):
-        blocking, asynchronous = Client(Options(support.URL)), AsyncClient(Options(support.URL))
+        options = support.unnamed(support.URL)
+        blocking, asynchronous = Client(options), AsyncClient(options)
 
         def connection_ids(loop):
             return blocking.call("CLIENT", "ID"), loop.run_until_complete(asynchronous.run(send("CLIENT", "ID")))

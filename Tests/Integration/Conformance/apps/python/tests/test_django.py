@@ -623,6 +623,7 @@ class CheckTests(unittest.TestCase):
             ({}, []),
             ({"HOLDFAST_URL": support.MISSING_SOCKET}, []),
             ({"HOLDFAST_URL": "http://127.0.0.1"}, ["E001"]),
+            ({"HOLDFAST_NAMESPACE": None}, ["E001"]),
             ({"HOLDFAST_SESSION_LIMIT": "3"}, ["E001"]),
             ({"HOLDFAST_MIGRATE_FROM": "default"}, ["E001"]),
             ({"HOLDFAST_MIGRATE_FROM": "missing"}, ["E001"]),

@@ -22,7 +22,6 @@ import holdfast_django
 import holdfast_starlette
 from holdfast_flask import cookie_sessions
 from holdfast_sessions import ConfigurationError, FallbackSession
-from holdfast_sessions.options import Options
 
 YESTERDAY = date.today() - timedelta(days=1)
 
@@ -51,12 +50,12 @@ class SettingTests(unittest.TestCase):
         now = datetime.now(timezone.utc)
         for since in (None, "soon", 7, now + timedelta(hours=1), date.today() + timedelta(days=3)):
             with self.subTest(since), self.assertRaisesRegex(ConfigurationError, "HOLDFAST_FALLBACK_SINCE"):
-                Options(fallback=print, fallback_since=since)
+                support.unnamed(fallback=print, fallback_since=since)
         dates = (YESTERDAY.isoformat(), now - timedelta(days=29, hours=23), now - timedelta(days=30), "2020-01-01")
-        self.assertEqual([Options(fallback=print, fallback_since=since).active_fallback for since in dates],
+        self.assertEqual([support.unnamed(fallback=print, fallback_since=since).active_fallback for since in dates],
                          [print, print, None, None])
         with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            self.assertIsNone(Options(fallback=print, fallback_since="2019-01-01").active_fallback)
+            self.assertIsNone(support.unnamed(fallback=print, fallback_since="2019-01-01").active_fallback)
         self.assertIn("HOLDFAST_FALLBACK_SINCE", log.output[0])
 
 
@@ -301,7 +300,8 @@ class StarletteTests(unittest.TestCase):
 
         async def hook(key):
             return FallbackSession(rows[key], user, delete=delete)
-        holdfast = holdfast_starlette.Holdfast(support.URL, fallback=hook, fallback_since=YESTERDAY)
+        holdfast = holdfast_starlette.Holdfast(
+            support.URL, namespace="-", fallback=hook, fallback_since=YESTERDAY)
 
         async def app(scope, *rest):
             await PlainTextResponse(str(scope["session"]))(scope, *rest)

@@ -17,7 +17,7 @@ from holdfast_sessions import ConfigurationError, Revocation, clear_memory
 
 class SessionTests(unittest.TestCase):
     def test_one_extension_serves_several_apps(self):
-        holdfast, apps = Holdfast(), [flask.Flask(name) for name in "ab"]
+        holdfast, apps = Holdfast(namespace="-"), [flask.Flask(name) for name in "ab"]
         for app, url in zip(apps, support.BACKENDS, strict=True):
             app.config["HOLDFAST_URL"] = url
             holdfast.init_app(app)
@@ -131,7 +131,7 @@ class SessionTests(unittest.TestCase):
         site.cookies["session"] = session_id = support.create('{"a":{" t":[1,2]},"b":{" b":"/w=="}}')
         self.assertEqual(site.text(lambda: (session["a"], session.pop("b"))), r"((1, 2), b'\xff')")
         self.assertEqual(support.call("SESSION.GET", session_id)[0], b'{"a":{" t":[1,2]}}')
-        holdfast = Holdfast(flask.Flask(__name__), support.URL, True, 7)
+        holdfast = Holdfast(flask.Flask(__name__), support.URL, True, 7, namespace="-")
         self.assertEqual((holdfast.lock, holdfast.days, holdfast.redis.ping()), (True, 7, True))
 
 

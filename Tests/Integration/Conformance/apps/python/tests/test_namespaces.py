@@ -2,6 +2,7 @@
 """Namespaces, app labels, and warnings about ignored options."""
 import asyncio
 import hmac
+import itertools
 import json
 import queue
 import time
@@ -30,21 +31,31 @@ class NamespaceTests(unittest.TestCase):
         times = ("2030-01-01", "2030-01-01T00:00:00", "2030-01-01T00:00:00.000Z", "2030-01-01T02:00+02:00",
                  date(2030, 1, 1), datetime(2030, 1, 1))
         self.assertEqual({Options(namespace="a", namespace_since=each).selector for each in times}, {"a@1893456000"})
-        self.assertEqual([Options(namespace=name, namespace_since="").selector for name in (None, "", "0", "a.B_-")],
-                         [None, None, "0", "a.B_-"])
+        self.assertEqual([Options(namespace=name, namespace_since="").selector for name in ("-", "0", "a.B_-")],
+                         [None, "0", "a.B_-"])
 
     def test_invalid_settings(self):
         cases = [(name, None) for name in ("a\n", "-a", "a@1", "{a}", "é", "a" * 65, 0, b"a")]
-        for name, since in [*cases, (None, "2030-01-01"), ("a", "soon"), ("a", 7), ("a", "1960-01-01")]:
+        for name, since in [*cases, ("-", "2030-01-01"), ("a", "soon"), ("a", 7), ("a", "1960-01-01")]:
             with self.subTest(name=name, since=since), self.assertRaisesRegex(ConfigurationError, "HOLDFAST_NAMESPACE"):
                 Options(namespace=name, namespace_since=since)
+
+    def test_no_driver_starts_without_a_namespace(self):
+        def start_django(url, name):
+            with override_settings(HOLDFAST_URL=url, HOLDFAST_NAMESPACE=name):
+                holdfast_django.SessionMiddleware(print)
+        starts = (start_django, lambda url, name: Site(HOLDFAST_URL=url, HOLDFAST_NAMESPACE=name),
+                  lambda url, name: holdfast_starlette.Holdfast(url, namespace=name))
+        for start, url, name in itertools.product(starts, support.BACKENDS, (None, "")):
+            with self.subTest(start=starts.index(start), url=url, name=name):
+                self.assertRaisesRegex(ConfigurationError, 'HOLDFAST_NAMESPACE.*"shop".*"-"', start, url, name)
 
     def test_no_cookie_limit_or_logout_crosses(self):
         for url in support.BACKENDS:
             with self.subTest(url):
                 user = support.unique()
                 sites = [Site(HOLDFAST_URL=url, HOLDFAST_NAMESPACE=name, HOLDFAST_SESSION_LIMIT=1)
-                         for name in ("shop", "admin", "")]
+                         for name in ("shop", "admin", "-")]
                 for site in sites:
                     site.text(lambda user=user: session.update(_user_id=user))
                 for site in sites:
@@ -56,7 +67,7 @@ class NamespaceTests(unittest.TestCase):
         for url in support.BACKENDS:
             with self.subTest(url):
                 user, session_id, apps = support.unique(), support.unique(), []
-                for name in ("shop", "admin", ""):
+                for name in ("shop", "admin", "-"):
                     with override_settings(HOLDFAST_URL=url, HOLDFAST_NAMESPACE=name):
                         client, events = django_settings.client(django_settings.options()), queue.Queue()
                         client.subscription.close()
@@ -118,7 +129,7 @@ class LabelTests(unittest.TestCase):
         for secret in (b"\xff", None):
             site = Site(SECRET_KEY=secret, HOLDFAST_URL=f"unix://{support.URL}?db=2")
             site.text(lambda: session.update(_user_id=user.pk))
-        holdfast = holdfast_starlette.Holdfast(support.URL)
+        holdfast = holdfast_starlette.Holdfast(support.URL, namespace="-")
 
         async def app(scope, *_):
             await holdfast.login(Request(scope), user.pk)
@@ -142,7 +153,8 @@ class IgnoredOptionTests(unittest.TestCase):
 
     def test_the_database_number(self):
         for url in (f"unix://{support.URL}?db=2", support.PASSWORD_URL + "/2"):
-            self.check(lambda url=url: holdfast_starlette.Holdfast(url), "the database number in its URL")
+            self.check(lambda url=url: holdfast_starlette.Holdfast(url, namespace="-"),
+                       "the database number in its URL")
 
     def test_flasks_settings(self):
         config = {"SESSION_KEY_PREFIX": "secret", "HOLDFAST_PASWORD": "secret", "HOLDFAST_SOCKET": support.URL}

@@ -14,7 +14,6 @@ import support
 
 from holdfast_sessions import events, subscription, watcher
 from holdfast_sessions.client import Client
-from holdfast_sessions.options import Options
 
 
 class Case(unittest.TestCase):
@@ -24,7 +23,7 @@ class Case(unittest.TestCase):
 
     def start(self, url=support.URL, **options):
         """Returns once the subscription stands. `reads` counts the watcher's reads."""
-        self.client = Client(Options(url, **options))
+        self.client = Client(support.unnamed(url, **options))
         self.events, self.ended, self.reads = queue.Queue(), queue.Queue(), 0
         self.subscription, self.after_read = self.client.subscription, lambda: None
         self.addCleanup(self.subscription.close)
@@ -98,7 +97,7 @@ class EventTests(Case):
             self.event(type="missed")
 
     def test_an_asynchronous_callback_needs_its_loop(self):
-        self.assertRaises(TypeError, Client(Options("memory://")).subscription.on_revocation, asyncio.sleep)
+        self.assertRaises(TypeError, Client(support.unnamed("memory://")).subscription.on_revocation, asyncio.sleep)
 
     def test_closing_ends_the_threads(self):
         before = set(threading.enumerate())

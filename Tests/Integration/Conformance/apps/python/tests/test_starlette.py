@@ -18,7 +18,7 @@ from holdfast_starlette import Holdfast, SessionMiddleware
 
 class StarletteTests(unittest.IsolatedAsyncioTestCase):
     def start(self, url=support.URL, middleware=None, **options):
-        self.holdfast, self.actions = Holdfast(url, **options), []
+        self.holdfast, self.actions = Holdfast(url, namespace="-", **options), []
         self.addAsyncCleanup(self.holdfast.close)
 
         async def view(request):
