@@ -9,7 +9,7 @@ import redis
 
 logger = logging.getLogger("holdfast_sessions")
 
-# LOCKBUSY and UNREPLICATED reach a request only if it could not get the session's lock or a new session id.
+# A failover can lose an UNREPLICATED write, so the request must not report success.
 _OUTAGE_CODES = ("NOMASTER", "OVERLOADED", "UNCERTAIN", "LOCKBUSY", "UNREPLICATED")
 
 

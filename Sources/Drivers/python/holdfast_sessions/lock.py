@@ -124,20 +124,19 @@ class SessionLock:
         if holder._held:
             holder._held = (session_id, holder._held[1])
 
-    def write_and_release(self, *command: Any, ignore: tuple[str, ...]) -> Operation[Any]:
+    def write_and_release(self, *command: Any) -> Operation[Any]:
         """Sends a `SESSION.SET` that releases the lock if it can. `release` must still follow."""
         if held := self._held:
             try:
-                version = yield from send(*command, "TOKEN", held[1], "UNLOCK", ignore=ignore)
+                version = yield from send(*command, "TOKEN", held[1], "UNLOCK")
             except redis.ResponseError as error:
                 # A request that has lost its lock relies on the version.
                 if error_code(error) != "LOCKLOST" and not is_unknown_option(error):
                     raise
             else:
-                if version is not None:
-                    self._forget()
+                self._forget()
                 return version
-        return (yield from send(*command, ignore=ignore))
+        return (yield from send(*command))
 
     def release(self) -> Operation[None]:
         """Never fails: a lock that cannot be released expires."""

@@ -49,4 +49,4 @@ class PreviousStore:
     def discard(self, session_id: str) -> Operation[None]:
         """Deletes a session that has not been adopted, so that its cookie cannot be used after a logout."""
         if (key := self.key(session_id)) is not None:
-            yield from send("DEL", key, database=self.database, ignore=("UNREPLICATED",))
+            yield from send("DEL", key, database=self.database)

@@ -38,14 +38,24 @@ class SessionWriter(SessionReader):
         """Revokes any session by its id. Returns whether it existed."""
         if self._has_former_data and self.user and session_id == self.id:
             raise SessionBusyError(_MOVED)
+        unconfirmed = None
         if not (self._is_loaded and session_id == self.id):
-            if self._previous and SESSION_ID.fullmatch(session_id):
-                yield from self._previous.discard(session_id)
+            try:
+                if self._previous and SESSION_ID.fullmatch(session_id):
+                    yield from self._previous.discard(session_id)
+            except redis.ResponseError as error:
+                if error_code(error) != "UNREPLICATED":
+                    raise
+                # The logout fails, but still ends a session that has been adopted.
+                unconfirmed = error
             # The daemon refuses to adopt an id twice, which also covers stores that cannot delete.
             session_id = yield from self._adopt(session_id)
         if not SESSION_ID.fullmatch(session_id):
             return False
-        return bool(fields((yield from send("SESSION.DESTROY", session_id)))[0])
+        existed = bool(fields((yield from send("SESSION.DESTROY", session_id)))[0])
+        if unconfirmed:
+            raise unconfirmed
+        return existed
 
     def _create(self, session_id: str, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
         encoded = self._format.dumps(data)
@@ -58,17 +68,17 @@ class SessionWriter(SessionReader):
         self._note_stored(data, encoded)
 
     def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
-        former_idle = self._idle_seconds(self._format.loads(self._base))
         for attempt in range(MERGES_MAX):
+            yield from self._apply_lifetime(data)
             # The daemon's merge reports no overwrite, so a change is first compared with the stored data.
             merges = encoded == self._base or (attempt > 0 and not self.expects_lock)
-            is_last = self.is_last_save and self._idle_seconds(data) == former_idle
-            write: Callable[..., Operation[Any]] = self.lock.write_and_release if self.lock and is_last else send
+            write: Callable[..., Operation[Any]] = (
+                self.lock.write_and_release if self.lock and self.is_last_save else send)
             try:
                 version = yield from write("SESSION.SET", self.id, encoded, "VERSION", self._version,
-                                           *(("MERGE", self._base) if merges else ()), ignore=("UNREPLICATED",))
+                                           *(("MERGE", self._base) if merges else ()))
                 # After a merge, the version stays, because the new one has keys that `data` lacks.
-                self._version = self._version if merges else version or self._version
+                self._version = self._version if merges else version
                 break
             except redis.ResponseError as error:
                 if error_code(error) in UNKNOWN_CODES:
@@ -84,10 +94,12 @@ class SessionWriter(SessionReader):
         else:
             raise SessionConflictError(_CONFLICT)
         self._note_stored(data, encoded)
-        if (idle := self._idle_seconds(data)) != former_idle:
-            yield from send("SESSION.TOUCH", self.id, "IDLE", idle, *self.visitor.ip_arguments,
-                            ignore=("UNREPLICATED",))
         return True
+
+    def _apply_lifetime(self, data: Data) -> Operation[None]:
+        """Precedes the write, because a request that is repeated after a failure would find its data unchanged."""
+        if (idle := self._idle_seconds(data)) != self._idle_seconds(self._format.loads(self._base)):
+            yield from send("SESSION.TOUCH", self.id, "IDLE", idle, *self.visitor.ip_arguments)
 
     def _rebase(self, data: Data) -> Operation[bool]:
         """Merges other requests' changes into `data`. Returns False if the session is gone."""

@@ -88,11 +88,11 @@ def cookies(headers):
 
 
 class Relay:
-    """A socket in front of the daemon. `lose` and `reject` name commands; `lose` applies only once."""
+    """A socket in front of the daemon. `lose`, `reject` and `unconfirmed` name commands; `lose` applies only once."""
 
     def __init__(self, test, tls=None):
         self.names, self.lose, self.reject, self._tls = [], None, None, tls
-        self.requests = []
+        self.requests, self.unconfirmed = [], None
         self.error = "NOMASTER no verified master"
         if tls:
             self._listener = socket.create_server(("127.0.0.1", 0))
@@ -132,7 +132,7 @@ class Relay:
                     if name == self.lose:
                         self.lose = None
                         return
-                    client.sendall(reply)
+                    client.sendall(b"-UNREPLICATED no replica confirmed\r\n" if name == self.unconfirmed else reply)
 
 
 def _read(stream):
