@@ -87,6 +87,11 @@ class DataFormat:
     def changes(self, data: Data, base: Data) -> Data:
         return {key: value for key, value in data.items() if self._member(data, key) != self._member(base, key)}
 
+    def overlaps(self, data: Data, base: Data, stored: Data) -> bool:
+        """Returns whether `data` and `stored` have both changed one key of `base`, even to the same value."""
+        return any(self._member(base, key) not in (self._member(data, key), self._member(stored, key))
+                   for key in data.keys() | base.keys())
+
     def overwrites(self, data: Data, base: Data, stored: Data) -> bool:
         """Returns whether `data` and `stored` have changed one key of `base` in different ways."""
         return any(len({self._member(each, key) for each in (data, base, stored)}) == 3

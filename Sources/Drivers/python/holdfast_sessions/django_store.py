@@ -50,6 +50,8 @@ class SessionStore(SessionBase):
         self._request: HttpRequest | None = None
         self._caller = caller = django_caller.current()
         self._state.is_lookup = caller is None or bool(session_key and not caller.has_sent(session_key))
+        # Also covers a request's other stores, and a session that is read after `release`.
+        self._state.expects_lock = caller is not None and self._state.options.lock
         if caller is None or self._state.is_lookup:
             self._state.trusts_lookups = django_caller.knows_all_visitors()
             self._state.viewer = self._viewer

@@ -63,7 +63,7 @@ class SessionLock:
         that came with the lock. Either can be None.
         """
         self.is_wanted, wait = self._policy()
-        if not self.is_wanted or self._held or self._enclosing(session_id):
+        if not self.is_wanted or self._held or self.enclosing(session_id):
             return None, None
         wait = self._default_wait if wait is None else wait
         deadline, peeked = time.monotonic() + wait, None
@@ -104,10 +104,9 @@ class SessionLock:
         self._stop_extending = self._keep_alive(self)
         return session[0] if session else None
 
-    def is_held(self, session_id: str | None) -> Operation[bool]:
+    def is_held(self) -> Operation[bool]:
         """Asks the daemon, because the lock of a stalled process expires unnoticed."""
-        held = (self._enclosing(session_id) or self)._held
-        codes = ("NOSESSION", "UNREPLICATED")
+        held, codes = self._held, ("NOSESSION", "UNREPLICATED")
         return held is not None and (yield from send("SESSION.EXTEND", *held, self._ttl, ignore=codes)) == 1
 
     def extend(self) -> Operation[None]:
@@ -120,7 +119,7 @@ class SessionLock:
 
     def follow(self, former_id: str | None, session_id: str) -> None:
         """Records that the lock has moved to the session's new id."""
-        holder = self._enclosing(former_id) or self
+        holder = self.enclosing(former_id) or self
         if holder._held:
             holder._held = (session_id, holder._held[1])
 
@@ -155,7 +154,7 @@ class SessionLock:
         return held
 
     @staticmethod
-    def _enclosing(session_id: str | None) -> SessionLock | None:
+    def enclosing(session_id: str | None) -> SessionLock | None:
         """Returns the lock of a request that is waiting for the current one, and so could never release it."""
         for lock in _held_locks():
             # Another task or thread can inherit the context, but runs concurrently.

@@ -11,6 +11,7 @@ import redis
 
 from .data import Data
 from .errors import SessionBusyError, SessionConflictError, SessionLimitError, error_code, logger
+from .lock import SessionLock
 from .operation import SESSION_ID, Operation, fields, send, text
 from .session_reader import UNKNOWN_CODES, SessionReader
 
@@ -110,9 +111,12 @@ class SessionWriter(SessionReader):
         if (stored := self._format.decode(found[0])) is None:
             raise SessionConflictError("The session was not saved because another client has stored unreadable data.")
         base = self._format.loads(self._base)
-        if self._format.overwrites(data, base, stored):
-            if self.expects_lock and not (self.lock and (yield from self.lock.is_held(self.id))):
+        # Two increments give equal values. So does a retry after a lost reply, which cannot be told from them.
+        if self.expects_lock and self._format.overlaps(data, base, stored):
+            lock = SessionLock.enclosing(self.id) or self.lock
+            if not (lock and (yield from lock.is_held())):
                 raise SessionBusyError(_BUSY)
+        if self._format.overwrites(data, base, stored):
             _warn_about_conflict()
         self._format.rebase(data, base, stored)
         self._note_read(found, stored)

@@ -92,7 +92,7 @@ class Relay:
 
     def __init__(self, test, tls=None):
         self.names, self.lose, self.reject, self._tls = [], None, None, tls
-        self.requests, self.unconfirmed = [], None
+        self.requests, self.unconfirmed, self.token = [], None, None
         self.error = "NOMASTER no verified master"
         if tls:
             self._listener = socket.create_server(("127.0.0.1", 0))
@@ -129,6 +129,8 @@ class Relay:
                         continue
                     server.sendall(request)
                     reply = _read(replies)
+                    if name == "SESSION.LOCK" and reply.startswith(b"*"):
+                        self.token = reply.split(b"\r\n")[2]
                     if name == self.lose:
                         self.lose = None
                         return

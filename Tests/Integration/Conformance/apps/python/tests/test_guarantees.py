@@ -51,9 +51,41 @@ class Guarantees:
         site.store(a=1)
         self.assertEqual((site.visit(lambda session: session["a"]).status, relay.take()[-1]), (200, "UNLOCK"))
 
+    def test_a_request_that_lost_its_lock_fails_after_an_equal_change(self):
+        relay = support.Relay(self)
+        for key, status in (("count", 503), ("other", 200)):
+            site = self.site(url=relay.path, lock=True)
+            site.store(count=0)
+
+            def increment(session, site=site, key=key):
+                session["count"] += 1
+                support.call("SESSION.UNLOCK", site.session_id, relay.token)
+                other = self.site(lock=True)
+                other.cookies = dict(site.cookies)
+                self.assertEqual(support.in_thread(lambda: other.store(**{key: 1})).status, 200)
+            self.assertEqual(site.visit(increment).status, status)
+
+    def test_a_lost_reply_does_not_fail_the_lock_holder(self):
+        relay = support.Relay(self)
+        site = self.site(url=relay.path, lock=True)
+        site.store(count=0)
+        relay.lose = "SESSION.SET"
+        self.assertEqual((site.store(count=1).status, relay.lose), (200, None))
+
 
 class DjangoTests(Guarantees, unittest.TestCase):
     framework = sites.Django
+
+    def test_a_request_that_gave_up_its_lock_fails_after_an_equal_change(self):
+        for lock, status in ((True, 503), (False, 200)):
+            site = self.site(lock=lock)
+            site.store(count=0)
+
+            def increment(session, site=site):
+                session.release()
+                session["count"] += 1
+                support.call("SESSION.SET", site.session_id, '{"count":1}')
+            self.assertEqual(site.visit(increment).status, status)
 
 
 class FlaskTests(Guarantees, unittest.TestCase):
