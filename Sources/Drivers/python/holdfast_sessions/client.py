@@ -19,6 +19,7 @@ from .lock import SessionLock
 from .memory import shared_memory
 from .operation import Command, Operation, T, text
 from .options import Options
+from .pool import Pool
 from .subscription import Subscription
 
 # A thread uses one connection at a time. redis-py 8 would otherwise fail the 101st thread.
@@ -108,7 +109,7 @@ class Client:
     def _connect(self, database: int) -> Any:
         if self.address.scheme == "memory":
             return shared_memory
-        pool = redis.ConnectionPool(
+        pool = Pool(
             connection_class=self.address.connection_class(redis), max_connections=_CONNECTIONS_MAX, db=database,
             retry=Retry(NoBackoff(), 0), **self.address.arguments)
         return redis.Redis(connection_pool=pool)

@@ -9,6 +9,7 @@ import sys
 import tempfile
 import traceback
 import unittest
+from unittest import mock
 
 import redis
 import support
@@ -123,6 +124,20 @@ class ConnectionTests(unittest.TestCase):
                 self.assertEqual(run(support.unnamed(f"rediss://127.0.0.1:{port}{trust}"), "ECHO", "a"), b"a")
                 for url in (f"rediss://127.0.0.1:{port}", f"rediss://localhost:{port}{trust}"):
                     self.assertRaises(redis.ConnectionError, run, support.unnamed(url), "ECHO", "a")
+
+    def test_an_interrupted_command_leaves_no_reply_for_the_next(self):
+        client, busy = Client(support.unnamed(support.URL)), support.create("{}")
+        support.call("SESSION.LOCK", busy, "TTL", 60_000)
+        connection = client.redis.connection_pool.make_connection()
+        for target in ((redis.Redis, "parse_response"), (type(connection._parser), "read_response")):
+            with self.subTest(target[1]):
+                client.call("PING")
+                with mock.patch.object(*target, side_effect=KeyboardInterrupt), self.assertRaises(KeyboardInterrupt):
+                    client.call("SESSION.LOCK", busy, "WAIT", 500)
+                self.assertEqual(client.call("ECHO", "next"), b"next")
+        before = client.call("CLIENT", "ID")
+        self.assertRaisesRegex(SessionBusyError, "LOCKBUSY", client.call, "SESSION.LOCK", busy)
+        self.assertEqual(client.call("CLIENT", "ID"), before)
 
     def test_a_child_process_has_its_own_connection(self):
         options = support.unnamed(support.URL)
