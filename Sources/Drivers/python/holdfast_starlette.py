@@ -39,6 +39,7 @@ from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime
 from holdfast_sessions.errors import error_page, is_outage
+from holdfast_sessions.headers import is_https, make_private
 from holdfast_sessions.lifecycle import Lifecycle
 from holdfast_sessions.lock import SessionLock
 from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
@@ -200,13 +201,14 @@ class SessionMiddleware:
     """Provides `request.session`. Responds with 503 in an outage and 409 to a rejected login.
 
     With `autoload=False`, only requests that call `Holdfast.load` read the session. With `persistent=False`, the
-    cookie ends with the browser session unless `Holdfast.set_lifetime` was called. The other arguments are those of
-    Starlette's own middleware. A WebSocket can read the session, but its changes are not saved.
+    cookie ends with the browser session unless `Holdfast.set_lifetime` was called. Unless `https_only` is set, the
+    cookie is `Secure` over HTTPS. The other arguments are those of Starlette's own middleware. A WebSocket can read
+    the session, but its changes are not saved.
     """
 
     def __init__(
         self, app: ASGIApp, holdfast: Holdfast, *, autoload: bool = True, persistent: bool = True,
-        session_cookie: str = "session", path: str = "/", domain: str | None = None, https_only: bool = False,
+        session_cookie: str = "session", path: str = "/", domain: str | None = None, https_only: bool | None = None,
         same_site: Literal["lax", "strict", "none"] = "lax",
     ) -> None:
         self.app = app
@@ -337,14 +339,17 @@ class SessionMiddleware:
             return
         lifecycle, cookies = state.lifecycle, Response()
         max_age = self._holdfast._idle_seconds(state.data) if self._persistent else custom_lifetime(state.data)
+        attributes = dict(self._attributes)
+        if attributes["secure"] is None:
+            attributes["secure"] = is_https(request.scope.get("scheme"), request.headers.get("x-forwarded-proto"))
         if lifecycle.deletes_cookie:
-            cookies.delete_cookie(self._cookie, **self._attributes)
+            cookies.delete_cookie(self._cookie, **attributes)
         elif lifecycle.id is not None and (lifecycle.has_new_id or (resends and max_age)):
-            cookies.set_cookie(self._cookie, lifecycle.id, max_age=max_age, **self._attributes)
+            cookies.set_cookie(self._cookie, lifecycle.id, max_age=max_age, **attributes)
         if lifecycle.deletes_remember_cookies:
             for name in lifecycle.options.remember_cookies:
                 if name in request.cookies:
-                    cookies.delete_cookie(name, **self._attributes)
+                    cookies.delete_cookie(name, **attributes)
         # The app may reuse its list of headers for other visitors.
         message["headers"] = [
             (name, value) for name, value in message.get("headers", ())
@@ -353,6 +358,8 @@ class SessionMiddleware:
         headers.add_vary_header("Cookie")
         for cookie in cookies.headers.getlist("set-cookie"):
             headers.append("set-cookie", cookie)
+        if "set-cookie" in cookies.headers:
+            make_private(headers)
 
 
 def _state(request: HTTPConnection) -> RequestState:

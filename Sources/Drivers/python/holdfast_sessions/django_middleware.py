@@ -21,7 +21,12 @@ from . import django_caller, django_checks, django_settings
 from .django_caller import Caller, visitor_of
 from .django_store import SessionStore
 from .errors import error_page, is_outage
+from .headers import is_https, make_private
 from .visitor import Visitor
+
+
+class _ErrorResponse(HttpResponse):
+    """The driver's own page. Other middleware can change its headers before `process_response` gets it."""
 
 
 class SessionMiddleware(DjangoMiddleware):
@@ -58,10 +63,12 @@ class SessionMiddleware(DjangoMiddleware):
 
     def process_exception(self, _: HttpRequest, exception: BaseException | None) -> HttpResponse | None:
         if page := error_page(exception):
-            return HttpResponse(page.text, "text/plain; charset=utf-8", page.status, headers=page.headers)
+            return _ErrorResponse(page.text, "text/plain; charset=utf-8", page.status, headers=page.headers)
         return None
 
     def process_response(self, request: HttpRequest, response: HttpResponse) -> HttpResponse:
+        if isinstance(response, _ErrorResponse):
+            make_private(response.headers)
         session = getattr(request, "session", None)
         if not isinstance(session, SessionStore):
             return super().process_response(request, response)
@@ -118,6 +125,12 @@ class SessionMiddleware(DjangoMiddleware):
             for cookie in state.options.remember_cookies:
                 if cookie in request.COOKIES:
                     response.delete_cookie(cookie, **scope)
+                    make_private(response.headers)
+        if name in response.cookies:
+            make_private(response.headers)
+            is_chosen = settings.is_overridden("SESSION_COOKIE_SECURE")
+            if not is_chosen and is_https(request.scheme, request.META.get("HTTP_X_FORWARDED_PROTO")):
+                response.cookies[name]["secure"] = True
 
 
 class ASGIMiddleware:

@@ -32,7 +32,7 @@ def unsigned_id(session_id: str) -> str:
 
 def warn_of_ignored_settings(app: Flask, migrates: bool) -> None:
     names = [str(name) for name, value in app.config.items() if value is not None]
-    ignored.check_settings(names, ("HOLDFAST_MIGRATE", "HOLDFAST_USER_KEY"))
+    ignored.check_settings(names, ("HOLDFAST_MIGRATE", "HOLDFAST_SAFE_COOKIE", "HOLDFAST_USER_KEY"))
     for name in names:
         if name.startswith(_OTHER_SETTING_PREFIXES) or (name in _MIGRATION_SETTINGS and not migrates):
             ignored.warn_of_stock_setting(name)

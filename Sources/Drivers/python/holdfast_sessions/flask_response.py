@@ -13,10 +13,25 @@ from . import flask_guest_cookie, flask_login_support
 from .data import custom_lifetime
 from .errors import error_page, is_outage
 from .flask_state import Session, context_id, cookie_lifetime, find_state
+from .headers import is_https, make_private
+
+# Marks a request that got the driver's own page, whose headers `after_request` functions can still change.
+_ERROR_PAGE_KEY = "holdfast.error_page"
 
 
 class SavingInterface(SessionInterface):
+    def get_cookie_secure(self, app: flask.Flask) -> bool:
+        if super().get_cookie_secure(app):
+            return True
+        return _has_safe_cookie(app) and flask.has_request_context() and is_https(
+            flask.request.scheme, flask.request.headers.get("X-Forwarded-Proto"))
+
+    def get_cookie_samesite(self, app: flask.Flask) -> str | None:
+        return super().get_cookie_samesite(app) or ("Lax" if _has_safe_cookie(app) else None)
+
     def save_session(self, app: flask.Flask, session: SessionMixin, response: flask.Response) -> None:
+        if flask.has_request_context() and _ERROR_PAGE_KEY in flask.request.environ:
+            make_private(response.headers)
         if not isinstance(session, Session):
             return
         state, resends_cookie = session._holdfast, False
@@ -39,7 +54,10 @@ class SavingInterface(SessionInterface):
         finally:
             state.run(state.lifecycle.release())
         response.vary.add("Cookie")
+        cookies = response.headers.getlist("Set-Cookie")
         self._update_cookies(app, session, response, resends_cookie)
+        if response.headers.getlist("Set-Cookie") != cookies:
+            make_private(response.headers)
 
     def get_expiration_time(self, app: flask.Flask, session: SessionMixin) -> datetime | None:
         if not session.permanent:
@@ -104,7 +122,13 @@ def handle_error(error: Exception) -> flask.Response:
     response = flask.Response()
     if not _replace(response, error):
         raise error
+    flask.request.environ[_ERROR_PAGE_KEY] = True
     return response
+
+
+def _has_safe_cookie(app: flask.Flask) -> bool:
+    """Flask's config does not tell its own defaults from the app's choices, so the app opts out explicitly."""
+    return app.config.get("HOLDFAST_SAFE_COOKIE") in (None, True)
 
 
 def _replace(response: flask.Response, error: Exception) -> bool:
@@ -118,4 +142,5 @@ def _replace(response: flask.Response, error: Exception) -> bool:
     response.status_code, response.mimetype, response.direct_passthrough = page.status, "text/plain", False
     response.set_data(page.text)
     response.headers.update(page.headers)
+    make_private(response.headers)
     return True

@@ -5,6 +5,7 @@ import unittest
 import redis
 import sites
 import support
+from django.conf import settings
 
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import DataFormat
@@ -12,6 +13,27 @@ from holdfast_sessions.lifecycle import Lifecycle
 from holdfast_sessions.migration import PreviousStore
 
 DAY = 86_400
+PUBLIC = {"Cache-Control": 'Public, max-age=60, s-maxage=600, private="a, b"', "CDN-Cache-Control": "max-age=600",
+          "Surrogate-Control": "max-age=600"}
+
+
+def publish(response):
+    for name, value in PUBLIC.items():
+        response.headers[name] = value
+    return response
+
+
+def public_middleware(get_response):
+    return lambda request: publish(get_response(request))
+
+
+def caching(reply):
+    return [value for name in PUBLIC for value in reply.headers[name.lower()]]
+
+
+def attributes(reply):
+    (cookie,) = reply.headers["set-cookie"]
+    return {part for part in cookie.lower().split("; ") if part.startswith(("secure", "httponly", "samesite"))}
 
 
 def days_left(site):
@@ -72,9 +94,43 @@ class Guarantees:
         relay.lose = "SESSION.SET"
         self.assertEqual((site.store(count=1).status, relay.lose), (200, None))
 
+    def test_the_cookie_is_safe_by_default(self):
+        cases = [({}, set()), ({"forwarded": "http"}, set()), ({"scheme": "https"}, {"secure"}),
+                 ({"forwarded": "HTTPS, http"}, {"secure"})]
+        for request, secure in cases:
+            site = self.site()
+            for value in (1, 2):
+                reply = site.visit(lambda session, site=site, value=value: site.set_lifetime(value * DAY), **request)
+                self.assertEqual(attributes(reply), {"httponly", "samesite=lax", *secure}, request)
+
+    def test_the_apps_cookie_attributes_win(self):
+        reply = self.site(settings=self.chosen_attributes).visit(lambda session: session.update(a=1), scheme="https")
+        self.assertEqual(attributes(reply), {"httponly", "samesite=strict"})
+
+    def test_only_a_response_with_the_drivers_cookie_becomes_private(self):
+        site = self.site(remember_cookies=["remember"])
+        private = ["max-age=60, private"]
+        self.assertEqual(caching(site.visit(lambda session: session.update(a=1), PUBLIC)), private)
+        self.assertEqual(caching(site.visit(lambda session: session["a"], PUBLIC)), list(PUBLIC.values()))
+        self.assertEqual(caching(site.visit(site.logout, PUBLIC)), private)
+        site.cookies = {"remember": "token"}
+        self.assertEqual(caching(site.visit(site.logout, PUBLIC)), private)
+        self.assertEqual(caching(site.store(a=1)), ["private"])
+
+    def test_a_failed_save_is_not_cacheable(self):
+        reply = self.site(url=support.MISSING_SOCKET).visit(lambda session: session.update(a=1), PUBLIC)
+        self.assertEqual((reply.status, caching(reply)), (503, ["no-store"]))
+
 
 class DjangoTests(Guarantees, unittest.TestCase):
     framework = sites.Django
+    chosen_attributes = {"SESSION_COOKIE_SECURE": False, "SESSION_COOKIE_SAMESITE": "Strict"}
+
+    def test_other_middleware_cannot_make_an_error_page_public(self):
+        middleware = [*settings.MIDDLEWARE, f"{__name__}.public_middleware"]
+        site = self.site(url=support.MISSING_SOCKET, settings={"MIDDLEWARE": middleware})
+        reply = site.visit(lambda _: site.helper("devices", "ann"))
+        self.assertEqual((reply.status, caching(reply)), (503, ["max-age=60, private"]))
 
     def test_a_request_that_gave_up_its_lock_fails_after_an_equal_change(self):
         for lock, status in ((True, 503), (False, 200)):
@@ -90,10 +146,18 @@ class DjangoTests(Guarantees, unittest.TestCase):
 
 class FlaskTests(Guarantees, unittest.TestCase):
     framework = sites.Flask
+    chosen_attributes = {"HOLDFAST_SAFE_COOKIE": False, "SESSION_COOKIE_SAMESITE": "Strict"}
+
+    def test_after_request_cannot_make_an_error_page_public(self):
+        site = self.site(url=support.MISSING_SOCKET)
+        site.app.after_request(publish)
+        reply = site.visit(lambda _: site.helper("revoke", "ann", "0" * 24))
+        self.assertEqual((reply.status, caching(reply)), (503, ["max-age=60, private"]))
 
 
 class StarletteTests(Guarantees, unittest.TestCase):
     framework = sites.Starlette
+    chosen_attributes = {"https_only": False, "same_site": "strict"}
 
 
 class MigrationTests(unittest.TestCase):
