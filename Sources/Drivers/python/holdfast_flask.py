@@ -245,12 +245,12 @@ class Holdfast(SavingInterface):
         self._configuration.options = dataclasses.replace(self._configuration.options, lock=lock)
 
     @property
-    def days(self) -> float:
-        """The absolute lifetime of a session."""
+    def days(self) -> float | None:
+        """The absolute lifetime of a session, or None if it follows the cookie."""
         return self._configuration.options.days
 
     @days.setter
-    def days(self, days: float) -> None:
+    def days(self, days: float | None) -> None:
         self._configuration.options = dataclasses.replace(self._configuration.options, days=days)
 
     # For Flask

@@ -324,7 +324,11 @@ class SessionMiddleware:
         if state.data is None or (state.lifecycle.is_unchanged(state.data) and not state.is_marked):
             return False
         state.lifecycle.is_last_save = True
-        return await self._holdfast._client.run(state.lifecycle.save(state.data, even_if_unchanged=state.is_marked))
+        return await self._holdfast._client.run(state.lifecycle.save(
+            state.data, even_if_unchanged=state.is_marked, renews_cookie=self._max_age(state.data) is not None))
+
+    def _max_age(self, data: Data) -> int | None:
+        return self._holdfast._idle_seconds(data) if self._persistent else custom_lifetime(data)
 
     async def _discard(self, state: RequestState) -> None:
         await self._holdfast._client.run(state.lifecycle.discard())
@@ -338,7 +342,7 @@ class SessionMiddleware:
         if state.data is None:
             return
         lifecycle, cookies = state.lifecycle, Response()
-        max_age = self._holdfast._idle_seconds(state.data) if self._persistent else custom_lifetime(state.data)
+        max_age = self._max_age(state.data)
         attributes = dict(self._attributes)
         if attributes["secure"] is None:
             attributes["secure"] = is_https(request.scope.get("scheme"), request.headers.get("x-forwarded-proto"))

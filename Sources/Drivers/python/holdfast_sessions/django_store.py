@@ -120,7 +120,8 @@ class SessionStore(SessionBase):
 
     def save(self, must_create: bool = False) -> None:
         data = self._get_session(no_load=must_create)
-        if not must_create and not self._run(self._state.save(data, even_if_unchanged=True)):
+        renews = not self.get_expire_at_browser_close()
+        if not must_create and not self._run(self._state.save(data, even_if_unchanged=True, renews_cookie=renews)):
             raise UpdateError
         if must_create or self.session_key is None:
             self._run(self._state.create(data))

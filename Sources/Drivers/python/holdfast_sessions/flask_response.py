@@ -73,7 +73,9 @@ class SavingInterface(SessionInterface):
             flask_login_support.drop_unverified_user(data)
         refreshes = bool(session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"])
         state.lifecycle.is_last_save = True
-        state.run(state.lifecycle.save(data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id))
+        renews = refreshes or (session.permanent and cookie_lifetime(data) != state.loaded_cookie_lifetime)
+        state.run(state.lifecycle.save(
+            data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id, renews_cookie=renews))
         return refreshes or cookie_lifetime(data) != state.loaded_cookie_lifetime
 
     def _update_cookies(self, app: flask.Flask, session: Session, response: flask.Response, resends: bool) -> None:

@@ -23,10 +23,11 @@ _PENDING_LOGIN_SECONDS = 600
 class Lifecycle(SessionWriter):
     """Decides which commands a save, login, id rotation or logout needs."""
 
-    def save(self, data: Data, *, even_if_unchanged: bool = False) -> Operation[bool]:
+    def save(self, data: Data, *, even_if_unchanged: bool = False, renews_cookie: bool = False) -> Operation[bool]:
         """Stores the data if it changed. Returns False if another request has replaced or revoked the session.
 
         Use `even_if_unchanged` before resending a cookie: the write detects an id that has been replaced.
+        `renews_cookie` means that the cookie gets a new expiry date, until which the session must last.
         """
         yield from self.settle()
         identity = self._identify(data)
@@ -51,7 +52,7 @@ class Lifecycle(SessionWriter):
         if identity is not None and self.user is None:
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
             return (yield from self._regenerate(random_id(), data, identity, self._device_arguments))
-        is_stored = yield from self._update(data, encoded)
+        is_stored = yield from self._update(data, encoded, renews_cookie)
         self.unchanged_guest_id = None
         # An anonymous session's new id may belong to a login that only the app knows about.
         self._is_provisional |= self.has_new_id and self.user is None
@@ -158,7 +159,7 @@ class Lifecycle(SessionWriter):
         except SessionLimitError:
             yield from self._log_out_former_user(data)
             raise
-        self.next_id = None
+        self.next_id = self._ttl_seconds = None
         self._has_logged_in = self._is_provisional = True
         return True
 

@@ -16,6 +16,9 @@ from .errors import ConfigurationError, logger
 DEFAULT_SOCKET = "/run/holdfast/holdfast.sock"
 # How long the daemon remembers logouts and adopted ids.
 _FALLBACK_PERIOD = timedelta(days=30)
+_DEFAULT_ABSOLUTE_SECONDS = 30 * 86_400
+# The longest lifetime that the daemon accepts.
+_LIFETIME_SECONDS_MAX = 3650 * 86_400
 _EARLIEST_TIME_ZONE = timezone(timedelta(hours=14))
 
 # The name of each option in Django's settings and Flask's config.
@@ -49,7 +52,7 @@ class Options:
     timeout: float = 25
     protocol: int = 2
     lock: bool = False
-    days: float = 30
+    days: float | None = None
     limit: int | None = None
     limit_policy: str = "evict"
     bind: str | None = None
@@ -68,7 +71,7 @@ class Options:
         _require("timeout", _is_positive(self.timeout), "a positive number of seconds")
         _require("protocol", self.protocol in (2, 3), "2 or 3")
         _require("lock_wait", is_wait(self.lock_wait), "a number of seconds from 0 to 3600")
-        _require("days", _is_positive(self.days), "a positive number of days")
+        _require("days", self.days is None or _is_positive(self.days), "a positive number of days")
         is_limit = self.limit is None or (type(self.limit) is int and 1 <= self.limit <= 10_000)
         _require("limit", is_limit, "None or an integer from 1 to 10000")
         _require("limit_policy", self.limit_policy in ("evict", "reject"), '"evict" or "reject"')
@@ -123,9 +126,10 @@ class Options:
         since = namespaces.unix_seconds(self.namespace_since) or 0
         return not self.has_name or datetime.now(timezone.utc).timestamp() < since
 
-    @property
-    def absolute_seconds(self) -> int:
-        return max(1, int(self.days * 86_400))
+    def absolute_seconds(self, idle_seconds: int) -> int:
+        """The default never ends a session before its idle timeout, which is also its cookie's lifetime."""
+        seconds = max(_DEFAULT_ABSOLUTE_SECONDS, idle_seconds) if self.days is None else int(self.days * 86_400)
+        return max(1, min(seconds, _LIFETIME_SECONDS_MAX))
 
     @property
     def active_fallback(self) -> Callable[[str], Any] | None:

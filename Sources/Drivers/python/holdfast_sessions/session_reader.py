@@ -10,10 +10,9 @@ from . import fallback, superseded
 from .data import Data
 from .errors import error_code, logger
 from .operation import SESSION_ID, Operation, fields, get_from_any_address, send, text
-from .session_state import SessionState
+from .session_state import SLIDE_SECONDS, SessionState
 
 UNKNOWN_CODES = ("NOSESSION", "BINDMISMATCH")
-_SLIDE_SECONDS = 60
 
 
 class SessionReader(SessionState):
@@ -82,7 +81,7 @@ class SessionReader(SessionState):
         if self.id is None or not SESSION_ID.fullmatch(self.id):
             return None, True
         former = reply = None
-        activity = ("NOTOUCH",) if self.is_lookup else ("SLIDE", _SLIDE_SECONDS)
+        activity = ("NOTOUCH",) if self.is_lookup else ("SLIDE", SLIDE_SECONDS)
         if self.lock:
             former, reply = yield from self.lock.acquire(self.id, self._peek, (*activity, *self.visitor.ip_arguments))
             self.expects_lock = self.lock.is_wanted or self.options.lock

@@ -13,6 +13,9 @@ from .operation import text
 from .options import Options
 from .visitor import Visitor
 
+# A read extends the idle timeout at least this often.
+SLIDE_SECONDS = 60
+
 
 class SessionState:
     """Tracks what is stored for one session, without sending commands. The framework owns the data and passes it in."""
@@ -61,6 +64,8 @@ class SessionState:
         # A guest with such data has rotated the id, so a save stores the request's own changes as a new session.
         self._starts_over = False
         self._version = 0
+        # The remaining lifetime at the last read, or None once this request has set the lifetime.
+        self._ttl_seconds: float | None = None
         # The encoded data as this request last read or wrote it, and the user whom it identifies.
         self._base = b""
         self._identity: str | None = None
@@ -128,6 +133,7 @@ class SessionState:
 
     def _note_read(self, found: list[Any], data: Data) -> None:
         self._version, self.user = found[1], text(found[2]) or None
+        self._ttl_seconds = found[3] / 1000
         self._note_stored(data, self._format.dumps(data))
         if not self._is_provisional:
             self._anonymous_data = None if self.user or self._identity else self._base
@@ -149,10 +155,23 @@ class SessionState:
     # Command options
 
     def _idle_seconds(self, data: Data) -> int:
-        return max(1, min(int(self._format.idle_seconds(data)), self.options.absolute_seconds))
+        seconds = int(self._format.idle_seconds(data))
+        return max(1, min(seconds, self.options.absolute_seconds(seconds)))
 
     def _lifetime_arguments(self, data: Data) -> list[Any]:
-        return ["IDLE", self._idle_seconds(data), "ABSOLUTE", self.options.absolute_seconds]
+        idle = self._idle_seconds(data)
+        return ["IDLE", idle, "ABSOLUTE", self.options.absolute_seconds(idle)]
+
+    def _lifetime_changes(self, data: Data, renews_cookie: bool) -> list[Any]:
+        """Returns the options of the `SESSION.TOUCH` that makes the session last as long as its cookie, if any."""
+        idle, ttl = self._idle_seconds(data), self._ttl_seconds
+        has_changed = idle != self._idle_seconds(self._format.loads(self._base))
+        # A read leaves nearly the whole idle timeout, unless the deadline is closer or a setting has changed.
+        is_outdated = renews_cookie and ttl is not None and abs(idle - ttl) > min(SLIDE_SECONDS + 1, idle / 2)
+        may_end_early = ttl is None or ttl < idle
+        if may_end_early and self.options.days is None:
+            return self._lifetime_arguments(data) if has_changed or is_outdated else []
+        return ["IDLE", idle] if has_changed or (is_outdated and not may_end_early) else []
 
     @property
     def _device_arguments(self) -> list[str]:

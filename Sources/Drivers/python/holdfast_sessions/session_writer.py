@@ -63,14 +63,17 @@ class SessionWriter(SessionReader):
         owner = ["USER", user] if user else []
         # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
         yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
-        self.id, self._version, self.user = session_id, 1, user
+        self.id, self._version, self.user, self._ttl_seconds = session_id, 1, user, None
         self.is_detached, self._was_superseded, self._is_loaded = False, False, True
         self._is_provisional, self._has_former_data, self._starts_over = True, False, False
         self._note_stored(data, encoded)
 
-    def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
+    def _update(self, data: Data, encoded: bytes, renews_cookie: bool) -> Operation[bool]:
         for attempt in range(MERGES_MAX):
-            yield from self._apply_lifetime(data)
+            # The lifetime comes first, because a request that is repeated after a failure may find its data unchanged.
+            if lifetime := self._lifetime_changes(data, renews_cookie and not self.is_lookup):
+                yield from send("SESSION.TOUCH", self.id, *lifetime, *self.visitor.ip_arguments)
+                self._ttl_seconds = None
             # The daemon's merge reports no overwrite, so a change is first compared with the stored data.
             merges = encoded == self._base or (attempt > 0 and not self.expects_lock)
             write: Callable[..., Operation[Any]] = (
@@ -96,11 +99,6 @@ class SessionWriter(SessionReader):
             raise SessionConflictError(_CONFLICT)
         self._note_stored(data, encoded)
         return True
-
-    def _apply_lifetime(self, data: Data) -> Operation[None]:
-        """Precedes the write, because a request that is repeated after a failure would find its data unchanged."""
-        if (idle := self._idle_seconds(data)) != self._idle_seconds(self._format.loads(self._base)):
-            yield from send("SESSION.TOUCH", self.id, "IDLE", idle, *self.visitor.ip_arguments)
 
     def _rebase(self, data: Data) -> Operation[bool]:
         """Merges other requests' changes into `data`. Returns False if the session is gone."""

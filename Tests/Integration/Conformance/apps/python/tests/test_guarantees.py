@@ -6,6 +6,7 @@ import redis
 import sites
 import support
 from django.conf import settings
+from django_site import new_user
 
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import DataFormat
@@ -120,6 +121,41 @@ class Guarantees:
     def test_a_failed_save_is_not_cacheable(self):
         reply = self.site(url=support.MISSING_SOCKET).visit(lambda session: session.update(a=1), PUBLIC)
         self.assertEqual((reply.status, caching(reply)), (503, ["no-store"]))
+
+    def test_a_session_lasts_as_long_as_its_cookie_until_a_logout(self):
+        for lifetime, days, expected in ((399, None, 399), (399, 40, 40), (36_500, None, 3650)):
+            site, user = self.site(lifetime=lifetime * DAY, days=days), new_user()
+            site.visit(lambda _, site=site, user=user: site.login(user))
+            site.store(a=1)
+            self.assertEqual(days_left(site), expected)
+            self.assertEqual(site.helper("logout_everywhere", user.pk).count, 1)
+            self.assertIsNone(support.call("SESSION.GET", site.session_id))
+
+    def test_a_request_can_set_a_long_lifetime(self):
+        for days, expected in ((None, 90), (40, 40)):
+            site = self.site(days=days)
+            site.store(a=1)
+            site.visit(lambda _, site=site: site.set_lifetime(90 * DAY))
+            self.assertEqual(days_left(site), expected)
+
+    def test_a_renewed_cookie_moves_only_the_default_deadline(self):
+        relay = support.Relay(self)
+        for days, expected, touches in ((None, 14, 1), (30, 2, 0)):
+            site = self.site(url=relay.path, lifetime=14 * DAY, days=days)
+            site.store(a=0)
+            support.call("SESSION.TOUCH", site.session_id, "ABSOLUTE", 2 * DAY)
+            for value in (1, 2):
+                self.assertTrue(site.store(a=value).headers["set-cookie"])
+            self.assertEqual((days_left(site), relay.take().count("TOUCH")), (expected, touches))
+
+    def test_a_renewed_cookie_applies_a_changed_setting(self):
+        cookies = {}
+        for days in (10, 60, 5):
+            site = self.site(lifetime=days * DAY)
+            site.cookies = cookies
+            site.store(a=days)
+            self.assertEqual(days_left(site), days)
+            cookies = site.cookies
 
 
 class DjangoTests(Guarantees, unittest.TestCase):
