@@ -4,8 +4,9 @@
     holdfast = Holdfast(namespace="shop")
     holdfast.init_app(app)
 
-`flask.session`, Flask's cookie settings and Flask-Login work as usual. Without Flask-Login, call `holdfast.login(user)`
-and `holdfast.logout()`. The package's README lists the `HOLDFAST_*` settings.
+`flask.session`, Flask's cookie settings and Flask-Login work as usual. Without Flask-Login, set `user_key` to the
+session key that holds the user's id, or to False and call `holdfast.login(user)` and `holdfast.logout()`. The package's
+README lists the `HOLDFAST_*` settings.
 """
 from __future__ import annotations
 
@@ -32,7 +33,7 @@ from holdfast_sessions import (
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
-from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime
+from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime, require_user_key
 from holdfast_sessions.errors import SessionUnavailableError
 from holdfast_sessions.flask_migration import previous_store, warn_of_ignored_settings
 from holdfast_sessions.flask_response import SavingInterface, finish_request, handle_error
@@ -70,9 +71,13 @@ class Holdfast(SavingInterface):
     def init_app(self, app: flask.Flask) -> None:
         """Makes Holdfast the app's session store. Raises `ConfigurationError` for an invalid setting."""
         overrides, config = dict(self._overrides), app.config
-        user_key = overrides.pop("user_key", None) or config.get("HOLDFAST_USER_KEY", flask_login_support.USER_KEY)
+        if (user_key := overrides.pop("user_key", None)) is None:
+            user_key = config.get("HOLDFAST_USER_KEY")
         migrates = overrides.pop("migrate", config.get("HOLDFAST_MIGRATE"))
         options = Options.from_settings(config.get, overrides)
+        # The app may set up Flask-Login after this call, so `open_session` completes the check.
+        if user_key is not None or not flask_login_support.is_installed():
+            require_user_key(user_key)
 
         def labels() -> list[str]:
             return [namespaces.label("flask", secret, config["SESSION_COOKIE_NAME"], client.address.database)
@@ -83,10 +88,11 @@ class Holdfast(SavingInterface):
         def idle_seconds(data: Data) -> float:
             lifetime = custom_lifetime(data) or config["PERMANENT_SESSION_LIFETIME"]
             return lifetime.total_seconds() if isinstance(lifetime, timedelta) else float(lifetime)
-        data_format = DataFormat(lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds, user_key,
-                                 flask_login_support.USER_KEY, options.guest_ids)
-        self._latest = Configuration(
-            options, client, data_format, previous_store(app) if migrates else None, lambda: labels()[0])
+        data_format = DataFormat(
+            lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds,
+            user_key or flask_login_support.USER_KEY, flask_login_support.USER_KEY, options.guest_ids)
+        self._latest = Configuration(options, client, data_format, previous_store(app) if migrates else None,
+                                     lambda: labels()[0], has_user_key=user_key is not None)
         self._configurations[app] = self._latest
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):
@@ -256,6 +262,8 @@ class Holdfast(SavingInterface):
     # For Flask
 
     def open_session(self, app: flask.Flask, request: flask.Request) -> Session:
+        if not self._configuration.has_user_key and not flask_login_support.is_used(app):
+            require_user_key(None)
         guest_id = flask_guest_cookie.find_id(request.cookies, name := self.get_cookie_name(app))
         session = Session(self, guest_id or request.cookies.get(name))
         session._holdfast.lifecycle.unchanged_guest_id = guest_id

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Holdfast's native sessions for Starlette and FastAPI.
 
-    holdfast = Holdfast(namespace="shop")
+    holdfast = Holdfast(namespace="shop", user_key="user_id")
     app.add_middleware(SessionMiddleware, holdfast=holdfast)
 
-`request.session` works as usual. Call `await holdfast.login(request, user)` and `await holdfast.logout(request)`.
-The package's README lists the options.
+`request.session` works as usual, and storing a user's id under `user_key` logs that user in. The package's README lists
+the options.
 """
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from holdfast_sessions import (
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
-from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime
+from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime, require_user_key
 from holdfast_sessions.errors import error_page, is_outage
 from holdfast_sessions.headers import is_https, make_private
 from holdfast_sessions.lifecycle import Lifecycle
@@ -77,8 +77,8 @@ class Starsessions:
 class Holdfast:
     """The session store of an app. `options` are the keyword arguments in the package's README.
 
-    `lifetime` is the idle timeout and the cookie's lifetime, in seconds. If `user_key` names a session key, storing a
-    user's id there logs that user in; a migration also finds the user of each session there.
+    `lifetime` is the idle timeout and the cookie's lifetime, in seconds. `user_key` is required: storing a user's id
+    under that session key logs the user in. Pass False if the app has no logins, or calls `login`.
     """
 
     def __init__(
@@ -86,6 +86,7 @@ class Holdfast:
         user_key: UserKey = None, migrate: Starsessions | None = None, **options: Any,
     ) -> None:
         self._options = Options(url, **options)
+        require_user_key(user_key)
         self._client = AsyncClient(self._options)
         self._subscription = Client(self._options, lambda: sorted(self._client.labels)).subscription
         self._lifetime = _seconds(lifetime)

@@ -5,17 +5,26 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Union
+from typing import Any, Literal, Union
 
-from .errors import logger
+from .errors import ConfigurationError, logger
 
 Data = dict[str, Any]
-# The session key that holds the user's id, or a function that derives the id from the data.
-UserKey = Union[str, Callable[[Mapping[str, Any]], object], None]
+# The session key that holds the user's id, or a function that derives the id from the data. False means that only
+# the driver's `login` names users.
+UserKey = Union[str, Callable[[Mapping[str, Any]], object], Literal[False], None]
 
 # Flask and Starlette keep the lifetime of a single session under this key, in seconds.
 LIFETIME_KEY = "_lifetime"
 MISSING = object()
+
+
+def require_user_key(user_key: object) -> None:
+    """A login that the driver cannot see would keep its session id, and survive a logout everywhere."""
+    if not (user_key is False or callable(user_key) or (isinstance(user_key, str) and user_key)):
+        raise ConfigurationError(
+            "The Holdfast setting user_key (HOLDFAST_USER_KEY) must be the session key that holds the user's id, such "
+            'as "user_id", or False if the app has no logins or calls the driver\'s login().')
 
 
 @functools.cache
@@ -71,9 +80,12 @@ class DataFormat:
 
         A guest id, by default 0, is a user only after the framework's login, or as the session's `owner`.
         """
-        if self.user_key is None:
+        if not self.user_key:
             return None
         user = self.user_key(data) if callable(self.user_key) else data.get(self.user_key)
+        if not user and str(user) != "0" and self.login_key and not callable(self.user_key):
+            # The framework's own logins count even if the app has named another key.
+            user = data.get(self.login_key)
         name = str(user)
         if not user and name != "0":
             return None

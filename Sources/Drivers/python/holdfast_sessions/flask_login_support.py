@@ -2,6 +2,7 @@
 """Keeps Flask-Login's state consistent with the session. Everything here does nothing if the app does not use it."""
 from __future__ import annotations
 
+import importlib.util
 from collections.abc import Callable
 from typing import Any
 
@@ -14,6 +15,14 @@ USER_KEY = "_user_id"
 _REMEMBER_KEY = "_remember"
 # Tells Flask-Security to "set" or "clear" its CSRF cookie in this response.
 _CSRF_KEY = "fs_cc"
+
+
+def is_installed() -> bool:
+    return importlib.util.find_spec("flask_login") is not None
+
+
+def is_used(app: flask.Flask) -> bool:
+    return getattr(app, "login_manager", None) is not None
 
 
 def connect(app: flask.Flask, on_login: Callable[[], None], on_logout: Callable[[], None]) -> None:

@@ -30,6 +30,7 @@ class Configuration:
     data_format: DataFormat
     previous: PreviousStore | None
     label: Callable[[], str]
+    has_user_key: bool
     has_warned_about_remember_me: bool = False
 
 

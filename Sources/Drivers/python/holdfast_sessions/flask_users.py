@@ -20,7 +20,8 @@ def login_id(user: Any, data_format: DataFormat) -> object:
         return user
     if (token := user.get_id()) is None:
         return None
-    if (name := data_format.user({USER_KEY: token})) is not None:
+    is_derived = callable(data_format.user_key) or data_format.user_key == USER_KEY
+    if is_derived and (name := data_format.user({USER_KEY: token})) is not None:
         return name
     if user.__class__.__str__ is object.__str__:
         raise TypeError("HOLDFAST_USER_KEY does not derive an id from this user's get_id(). Pass the user's id.")

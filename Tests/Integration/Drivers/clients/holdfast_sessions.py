@@ -130,7 +130,7 @@ def flask_browser(socket):
     import holdfast_flask
     app = flask.Flask(__name__)
     app.testing = True  # Exceptions reach the caller.
-    holdfast = holdfast_flask.Holdfast(app, socket, lock=LOCKED, namespace="-")
+    holdfast = holdfast_flask.Holdfast(app, socket, lock=LOCKED, namespace="-", user_key=False)
 
     @app.get("/<name>")
     def page(name):
@@ -292,7 +292,7 @@ def check_cookie():
     import holdfast_flask
     app = flask.Flask(__name__)
     app.config.update(SESSION_COOKIE_SECURE=True, SESSION_COOKIE_SAMESITE="None", SESSION_COOKIE_PARTITIONED=True)
-    holdfast_flask.Holdfast(app, sys.argv[2], namespace="-")
+    holdfast_flask.Holdfast(app, sys.argv[2], namespace="-", user_key=False)
 
     @app.get("/<name>")
     def page(name):

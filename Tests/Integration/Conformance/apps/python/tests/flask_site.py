@@ -9,7 +9,8 @@ from holdfast_flask import Holdfast
 class Site:
     def __init__(self, **config):
         self.app, self.cookies, self._actions = flask.Flask(__name__), {}, []
-        self.app.config.update(SECRET_KEY="for tests", HOLDFAST_URL=support.URL, HOLDFAST_NAMESPACE="-")
+        self.app.config.update(SECRET_KEY="for tests", HOLDFAST_URL=support.URL, HOLDFAST_NAMESPACE="-",
+                               HOLDFAST_USER_KEY=False)
         self.app.config.update(config)
         self.holdfast = Holdfast()
         self.holdfast.init_app(self.app)

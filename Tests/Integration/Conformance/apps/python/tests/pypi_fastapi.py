@@ -31,7 +31,7 @@ def make_app(holdfast):
 
 class FastApiTests(unittest.IsolatedAsyncioTestCase):
     def browser(self, url):
-        self.holdfast = Holdfast(url, namespace="-")
+        self.holdfast = Holdfast(url, namespace="-", user_key=False)
         self.addAsyncCleanup(self.holdfast.close)
         return Browser(make_app(self.holdfast))
 

@@ -15,7 +15,7 @@ from holdfast_starlette import Holdfast, SessionMiddleware, session_lock, sessio
 
 class LockPolicyTests(unittest.IsolatedAsyncioTestCase):
     async def test_included_and_mounted_endpoints(self):
-        key, holdfast = support.create("{}"), Holdfast(support.URL, namespace="-")
+        key, holdfast = support.create("{}"), Holdfast(support.URL, namespace="-", user_key=False)
         self.addAsyncCleanup(holdfast.close)
         app, mounted, outer, inner = FastAPI(), FastAPI(), APIRouter(), APIRouter()
 

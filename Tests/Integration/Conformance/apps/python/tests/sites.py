@@ -124,7 +124,8 @@ class Flask(Site):
 
 class Starlette(Site):
     def _start(self, test, settings, lifetime, options):
-        self._holdfast = holdfast_starlette.Holdfast(**options, **({"lifetime": lifetime} if lifetime else {}))
+        self._holdfast = holdfast_starlette.Holdfast(
+            user_key=False, **options, **({"lifetime": lifetime} if lifetime else {}))
         self._settings, self._loop = settings, asyncio.new_event_loop()
         test.addCleanup(self._loop.close)
         test.addCleanup(self.helper, "close")

@@ -301,7 +301,7 @@ class StarletteTests(unittest.TestCase):
         async def hook(key):
             return FallbackSession(rows[key], user, delete=delete)
         holdfast = holdfast_starlette.Holdfast(
-            support.URL, namespace="-", fallback=hook, fallback_since=YESTERDAY)
+            support.URL, namespace="-", user_key=False, fallback=hook, fallback_since=YESTERDAY)
 
         async def app(scope, *rest):
             await PlainTextResponse(str(scope["session"]))(scope, *rest)

@@ -30,6 +30,14 @@ class SessionTests(unittest.TestCase):
     def test_an_invalid_setting_fails_at_startup(self):
         self.assertRaisesRegex(ConfigurationError, "HOLDFAST_SESSION_BIND", Site, HOLDFAST_SESSION_BIND="yes")
 
+    def test_an_app_without_flask_login_must_say_how_it_logs_in(self):
+        message = "user_key.*session key.*False"
+        self.assertRaisesRegex(ConfigurationError, message, Site, HOLDFAST_USER_KEY=True)
+        with mock.patch.dict("sys.modules", flask_login=None):
+            self.assertRaisesRegex(ConfigurationError, message, Site, HOLDFAST_USER_KEY=None)
+        site = Site(HOLDFAST_USER_KEY=None, PROPAGATE_EXCEPTIONS=True)
+        self.assertRaisesRegex(ConfigurationError, message, site.visit, str)
+
     def test_the_session_is_a_mapping(self):
         site = Site()
         site.text(lambda: session.update(user="ann", key="k"))
@@ -222,6 +230,15 @@ class FlaskLoginTests(unittest.TestCase):
 
     def is_logged_in(self, site):
         return site.text(lambda: flask_login.current_user.is_authenticated) == "True"
+
+    def test_a_login_counts_with_any_user_key(self):
+        for user_key in (None, False, "user_id"):
+            site, user = Site(HOLDFAST_USER_KEY=user_key), User()
+            flask_login.LoginManager(site.app).user_loader(lambda _, user=user: user)
+            site.text(lambda: session.update(cart=1))
+            planted = site.cookies["session"]
+            site.text(lambda user=user: flask_login.login_user(user))
+            self.assertEqual((support.call("SESSION.GET", planted), len(site.holdfast.devices(user.id))), (None, 1))
 
     def test_a_failed_login_sets_no_remember_me_cookie(self):
         for fail in (lambda: 1 / 0, lambda: session.update(awaits_code=object())):

@@ -45,7 +45,7 @@ class NamespaceTests(unittest.TestCase):
             with override_settings(HOLDFAST_URL=url, HOLDFAST_NAMESPACE=name):
                 holdfast_django.SessionMiddleware(print)
         starts = (start_django, lambda url, name: Site(HOLDFAST_URL=url, HOLDFAST_NAMESPACE=name),
-                  lambda url, name: holdfast_starlette.Holdfast(url, namespace=name))
+                  lambda url, name: holdfast_starlette.Holdfast(url, namespace=name, user_key=False))
         for start, url, name in itertools.product(starts, support.BACKENDS, (None, "")):
             with self.subTest(start=starts.index(start), url=url, name=name):
                 self.assertRaisesRegex(ConfigurationError, 'HOLDFAST_NAMESPACE.*"shop".*"-"', start, url, name)
@@ -129,7 +129,7 @@ class LabelTests(unittest.TestCase):
         for secret in (b"\xff", None):
             site = Site(SECRET_KEY=secret, HOLDFAST_URL=f"unix://{support.URL}?db=2")
             site.text(lambda: session.update(_user_id=user.pk))
-        holdfast = holdfast_starlette.Holdfast(support.URL, namespace="-")
+        holdfast = holdfast_starlette.Holdfast(support.URL, namespace="-", user_key=False)
 
         async def app(scope, *_):
             await holdfast.login(Request(scope), user.pk)
@@ -153,7 +153,7 @@ class IgnoredOptionTests(unittest.TestCase):
 
     def test_the_database_number(self):
         for url in (f"unix://{support.URL}?db=2", support.PASSWORD_URL + "/2"):
-            self.check(lambda url=url: holdfast_starlette.Holdfast(url, namespace="-"),
+            self.check(lambda url=url: holdfast_starlette.Holdfast(url, namespace="-", user_key=False),
                        "the database number in its URL")
 
     def test_flasks_settings(self):

@@ -13,12 +13,13 @@ from starlette.exceptions import HTTPException
 from starlette.responses import PlainTextResponse
 from starlette.routing import Route, WebSocketRoute
 
+from holdfast_sessions import ConfigurationError
 from holdfast_starlette import Holdfast, SessionMiddleware
 
 
 class StarletteTests(unittest.IsolatedAsyncioTestCase):
     def start(self, url=support.URL, middleware=None, **options):
-        self.holdfast, self.actions = Holdfast(url, namespace="-", **options), []
+        self.holdfast, self.actions = Holdfast(url, namespace="-", user_key=False, **options), []
         self.addAsyncCleanup(self.holdfast.close)
 
         async def view(request):
@@ -36,6 +37,11 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
     async def visit(self, browser, action):
         self.actions.append(action)
         return await browser.get()
+
+    def test_the_app_must_say_how_it_logs_in(self):
+        for options in ({}, {"user_key": True}, {"user_key": ""}):
+            with self.assertRaisesRegex(ConfigurationError, "user_key.*session key.*False"):
+                Holdfast("memory://", namespace="shop", **options)
 
     async def test_cookie_attributes(self):
         browser = self.start(lifetime=600, middleware={

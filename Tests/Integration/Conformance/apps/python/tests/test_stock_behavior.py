@@ -148,7 +148,7 @@ class FlaskTests(unittest.TestCase):
 class StarletteTests(unittest.TestCase):
     def test_a_subrequest_shares_the_lock_but_another_task_waits(self):
         relay, key, tasks = support.Relay(self), support.create('{"count":0}'), []
-        holdfast = holdfast_starlette.Holdfast(relay.path, namespace="-", lock=True)
+        holdfast = holdfast_starlette.Holdfast(relay.path, namespace="-", user_key=False, lock=True)
 
         def get(path):
             return asgi_browser.Browser(holdfast_starlette.SessionMiddleware(app, holdfast), session=key).get(path)
@@ -169,7 +169,7 @@ class StarletteTests(unittest.TestCase):
         self.assertEqual(asyncio.run(visit()), ("1", "1"))
 
     def test_a_mounted_app_keeps_its_own_session(self):
-        holdfast = holdfast_starlette.Holdfast("memory://", namespace="-")
+        holdfast = holdfast_starlette.Holdfast("memory://", namespace="-", user_key=False)
 
         async def inner(scope, *rest):
             scope["session"]["inner"] = 1
