@@ -34,7 +34,7 @@ final class HoldfastSessionHandler implements
      * @param int $idleSeconds The idle timeout. `session.gc_maxlifetime` is ignored.
      * @param int $days The absolute lifetime.
      * @param ?Closure $onUnknownID Makes a framework replace an id that has no session.
-     * @param ?string $namespace The setting `namespace`.
+     * @param ?string $namespace The setting `namespace`, which is required.
      * @param DateTimeInterface|string|null $namespaceSince The setting `namespace_since`.
      */
     public function __construct(

@@ -5,6 +5,7 @@
 declare(strict_types=1);
 
 // Laravel's configuration. The package's README lists all settings. Null selects the default.
+// The namespace is required.
 return [
     'url' => env('HOLDFAST_URL'),
     'namespace' => env('HOLDFAST_NAMESPACE'),

@@ -18,6 +18,7 @@ final class Settings
     public const DEFAULT_IDLE_SECONDS = 7200;
 
     public string $url = '/run/holdfast/holdfast.sock';
+    /** Null for the unnamed namespace, which the setting spells `-`. */
     public ?string $namespace = null;
     /** A Unix time in seconds. */
     public ?int $namespaceSince = null;
@@ -51,6 +52,7 @@ final class Settings
     public ?Closure $logger = null;
     /** @internal Set by the framework's adapter. */
     public ?AppLabel $label = null;
+    private bool $hasNamespaceSetting;
 
     /**
      * @param array<string, mixed> $values Null selects the default. Numbers and flags may be strings.
@@ -66,11 +68,25 @@ final class Settings
                 $this->{lcfirst(str_replace('_', '', ucwords((string) $name, '_')))} = self::parse("$name", $value);
             }
         }
+        $this->hasNamespaceSetting = $this->namespace !== null;
+        $this->namespace = $this->namespace === '-' ? null : $this->namespace;
         if ($this->fallback !== null && $this->since === null) {
             throw new InvalidArgumentException('The Holdfast setting "fallback" needs "since", the switch date.');
         }
         if ($this->namespaceSince !== null && $this->namespace === null) {
-            throw new InvalidArgumentException('The Holdfast setting "namespace_since" needs "namespace".');
+            throw new InvalidArgumentException('The Holdfast setting "namespace_since" needs a name in "namespace".');
+        }
+    }
+
+    /** @internal Not part of the constructor: Laravel also creates the settings in apps that use another driver. */
+    public function requireNamespace(): void
+    {
+        if (!$this->hasNamespaceSetting) {
+            throw new InvalidArgumentException(
+                'The Holdfast setting "namespace" (in Laravel, HOLDFAST_NAMESPACE) is required, so that apps cannot '
+                . 'accept each other\'s logins. Set it to a name of this app\'s own, such as "shop", or to "-" to keep '
+                . 'the sessions of one existing app that had no name.'
+            );
         }
     }
 
@@ -139,8 +155,8 @@ final class Settings
             'url', 'password', 'migrate_prefix', 'user_key', 'client_ip', 'guard'
                 => [is_string($value) ? $value : null, 'a string'],
             'namespace' => [
-                is_string($value) && preg_match('/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/D', $value) ? $value : null,
-                'a string of up to 64 letters, digits, ".", "_" and "-" that starts with a letter or digit',
+                is_string($value) && preg_match('/^(-|[A-Za-z0-9][A-Za-z0-9._-]{0,63})$/D', $value) ? $value : null,
+                '"-", or a string of up to 64 letters, digits, ".", "_" and "-" that starts with a letter or digit',
             ],
             'namespace_since' => [self::fixedTime($value), 'an ISO 8601 date or time, such as 2030-01-31T04:00Z'],
             'timeout' => [

@@ -15,6 +15,7 @@ final class Backends
     /** Does not connect yet. */
     public static function open(#[\SensitiveParameter] Settings $settings): Backend
     {
+        $settings->requireNamespace();
         IgnoredOptions::inUrl($settings);
         return match (true) {
             $settings->url === 'memory://' => new LocalBackend(new MemoryState($settings->namespace)),

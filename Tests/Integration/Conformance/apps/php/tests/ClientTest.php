@@ -152,7 +152,8 @@ runTests([
     'the entry file loads through a symbolic link, without Composer or extensions' => function (): void {
         $link = getenv('APP_GATES') . '/link.php';
         symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/HoldfastSessionHandler.php', $link);
-        $code = 'require $argv[1]; echo (new HoldfastSessionHandler($argv[2]))->logOutEverywhere("nobody");';
+        $code = 'require $argv[1]; $handler = new HoldfastSessionHandler($argv[2], namespace: "-");'
+            . 'echo $handler->logOutEverywhere("nobody");';
         $command = [PHP_BINARY, '-n', '-r', $code, $link, getenv('APP_URL')];
         same('0', shell_exec(implode(' ', array_map('escapeshellarg', $command))));
     },

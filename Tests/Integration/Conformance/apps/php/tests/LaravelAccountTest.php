@@ -123,7 +123,7 @@ runTests([
         }
     },
     'a revocation warns if it skips another app, and covers all apps in a shared namespace' => function (): void {
-        foreach ([[null, 1], ['shared', 0]] as [$name, $count]) {
+        foreach ([['-', 1], ['shared', 0]] as [$name, $count]) {
             $config = ['holdfast.namespace' => $name, 'holdfast.logger' => [$log = new ArrayObject(), 'append']];
             logIn(worker($config + ['app.key' => str_repeat('f', 32)]), $user = newName());
             ($site = site($user, $config))(logIn($site, $user), fn () => changePassword());

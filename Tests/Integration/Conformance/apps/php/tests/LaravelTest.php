@@ -360,4 +360,10 @@ runTests([
         same(409, $worker(null, fn () => [request()->headers->set('Accept', 'application/json'),
             Auth::loginUsingId($user)])->status);
     },
+    'the driver needs a namespace, but an app with another driver does not' => function (): void {
+        worker(['holdfast.namespace' => null]);
+        same(true, str_contains(thrown(InvalidArgumentException::class, fn () => session()->driver()), 'NAMESPACE'));
+        $worker = worker(['holdfast.namespace' => null, 'session.driver' => 'array']);
+        same(200, $worker(null, fn () => [Auth::loginUsingId(newName()), Auth::logout()])->status);
+    },
 ]);

@@ -38,7 +38,7 @@ runTests([
     },
     'a changed session.gc_maxlifetime is logged' => function (): void {
         $script = 'require $argv[1]; ob_start();'
-            . 'new Holdfast\PhpSessions(["url" => "memory://", "logger" => "printf"]);';
+            . 'new Holdfast\PhpSessions(REQUIRED + ["url" => "memory://", "logger" => "printf"]);';
         foreach ([1440 => false, 7200 => false, 3 => true] as $seconds => $isLogged) {
             $options = ["-dsession.gc_maxlifetime=$seconds", '-dsys_temp_dir=' . getenv('APP_GATES')];
             $arguments = [PHP_BINARY, ...$options, '-r', $script, __DIR__ . '/support.php'];

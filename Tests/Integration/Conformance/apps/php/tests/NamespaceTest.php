@@ -18,18 +18,27 @@ pcntl_alarm(300);
 function pairs(): iterable
 {
     foreach ([getenv('APP_URL'), 'memory://', 'file://' . getenv('APP_GATES') . '/namespaces'] as $url) {
-        foreach ([['shop', 'admin'], ['shop', null], [null, 'admin']] as $names) {
-            yield array_map(fn (?string $name) => backend(['url' => $url, 'namespace' => $name]), $names);
+        foreach ([['shop', 'admin'], ['shop', '-'], ['-', 'admin']] as $names) {
+            yield array_map(fn (string $name) => backend(['url' => $url, 'namespace' => $name]), $names);
         }
     }
 }
 
 runTests([
+    'no driver starts without a namespace' => function (): void {
+        $starts = [fn () => new HoldfastSessionHandler('memory://')];
+        foreach ([null, '', false] as $name) {
+            $starts[] = fn () => new PhpSessions(['url' => 'memory://', 'namespace' => $name] + REQUIRED);
+        }
+        foreach ($starts as $start) {
+            same(1, preg_match('/"namespace".*"shop".*"-"/', thrown(InvalidArgumentException::class, $start)));
+        }
+    },
     'names and times are validated' => function (): void {
         date_default_timezone_set('Asia/Tokyo');
         $selector = fn (mixed $name, mixed $since = null): ?string
             => (new Settings(['namespace' => $name, 'namespace_since' => $since]))->selector();
-        same([null, '0', 'A.b_c-1'], [$selector('', ''), $selector('0'), $selector('A.b_c-1')]);
+        same([null, '0', 'A.b_c-1'], [$selector('-', ''), $selector('0'), $selector('A.b_c-1')]);
         $texts = ['2030-01-01', '2030-01-01T00:00', '2030-01-01T00:00:00.5Z', '2030-01-01 02:00:00+02:00'];
         foreach ([...$texts, 1893456000, new DateTime('2030-01-01 09:00')] as $time) {
             same('shop@1893456000', $selector('shop', $time));
@@ -40,6 +49,7 @@ runTests([
         foreach ([1893456000000, 20300101] as $implausible) {
             thrown(InvalidArgumentException::class, fn () => $selector('a', $implausible));
         }
+        thrown(InvalidArgumentException::class, fn () => $selector('-', '2030-01-01'));
         foreach ([['', '2030-01-01'], ['a', 'tomorrow'], ['a', '2030-02-30'], ['a', '2030-13-01'], ['a', -1]] as $bad) {
             thrown(InvalidArgumentException::class, fn () => $selector(...$bad));
         }
@@ -103,7 +113,7 @@ runTests([
             command('SESSION.CREATE', 'a|i:1;', 'USER', $user = newName());
             $refuse = fn (string $request) => str_contains($request, 'SESSION.LIST') ? "-$code try again\r\n" : null;
             withServer(relay($refuse), function (string $path) use ($user, $left): void {
-                $revoke = fn () => (new PhpSessions(['url' => $path]))->revokeAutomatically($user);
+                $revoke = fn () => (new PhpSessions(REQUIRED + ['url' => $path]))->revokeAutomatically($user);
                 $left ? thrown(HoldfastException::class, $revoke) : $revoke();
             });
             same($left, count(backend()->sessionsOf($user)));
@@ -129,7 +139,7 @@ runTests([
     },
     'ignored options of plain PHP are logged' => function (): void {
         $settings = ['url' => 'memory://', 'guard' => 'web', 'logger' => [$log = new ArrayObject(), 'append']];
-        PhpSessions::start($settings, ['gc_maxlifetime' => 60, 'save_path' => getenv('APP_GATES')]);
+        PhpSessions::start(REQUIRED + $settings, ['gc_maxlifetime' => 60, 'save_path' => getenv('APP_GATES')]);
         same(['guard', 'gc_maxlifetime', 'save_path'], quotedNames($log));
     },
 ]);

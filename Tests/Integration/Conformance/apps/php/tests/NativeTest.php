@@ -227,7 +227,8 @@ runTests([
         same('{"state":2}', page(page($old, '$_SESSION["state"] = 2;')->id, 'echo json_encode($_SESSION);')->body);
     },
     'a lock is renewed, also by a worker' => function (): void {
-        $code = 'require $argv[1]; session_id($argv[2]); Holdfast\PhpSessions::start(["url" => $argv[3]]);';
+        $code = 'require $argv[1]; session_id($argv[2]);'
+            . 'Holdfast\PhpSessions::start(REQUIRED + ["url" => $argv[3]]);';
         $command = [PHP_BINARY, '-r', $code, __DIR__ . '/support.php', loggedIn(newName())];
         $run = fn (string $path) => exec(implode(' ', array_map('escapeshellarg', [...$command, $path])));
         same([true], renewalsOf($run));
@@ -235,7 +236,8 @@ runTests([
     'a fallback keeps the cookie, also if it fails' => function (): void {
         $start = fn (string $id, string $hook) => page(null, "session_abort(); header_remove(); session_id('$id');"
             . "\$store = fallback(['$id' => 'a|i:1;'], $hook);"
-            . 'Holdfast\PhpSessions::start(["url" => getenv("APP_URL"), "fallback" => $store, "since" => time()]);'
+            . 'Holdfast\PhpSessions::start(REQUIRED + ["url" => getenv("APP_URL"),'
+            . '"fallback" => $store, "since" => time()]);'
             . 'echo $_SESSION["a"];');
         $response = $start($id = newName(), 'fn () => throw new Exception(header("Set-Cookie: asked=1") ?? "")');
         same([500, 'Set-Cookie: asked=1'], [$response->status, $response->cookies]);

@@ -16,7 +16,8 @@ pcntl_alarm(300);
 function events(array $settings, Closure $callback): array
 {
     $events = [];
-    (new PhpSessions($settings))->onRevocation(function (RevocationEvent $event) use (&$events, $callback): mixed {
+    $sessions = new PhpSessions(REQUIRED + $settings);
+    $sessions->onRevocation(function (RevocationEvent $event) use (&$events, $callback): mixed {
         $events[] = array_filter((array) $event);
         return $callback($event, count($events));
     });
@@ -69,7 +70,7 @@ runTests([
     },
     'each helper reports its state' => function (): void {
         foreach ([getenv('APP_URL'), 'memory://'] as $url) {
-            same(null, ($sessions = new PhpSessions(['url' => $url]))->revocationState());
+            same(null, ($sessions = new PhpSessions(REQUIRED + ['url' => $url]))->revocationState());
             same([0, 'confirmed'], [$sessions->logoutEverywhere(newName()), $sessions->revocationState()]);
         }
         $helpers = [
@@ -79,7 +80,7 @@ runTests([
         ];
         foreach ($helpers as $index => $helper) {
             withServer(relay(fn () => "*2\r\n:1\r\n+pending\r\n"), function (string $path) use ($helper, $index): void {
-                $sessions = new PhpSessions(['url' => $path]);
+                $sessions = new PhpSessions(REQUIRED + ['url' => $path]);
                 same([$index === 0 ?: 1, 'pending'], [$helper($sessions), $sessions->revocationState()]);
             });
         }

@@ -49,7 +49,7 @@ function steps(?string $id, array ...$steps): object
 /** Runs the body with Symfony's native storage and HoldfastSessionHandler, as earlier releases did. */
 function former(?string $id, Closure $body): string
 {
-    $handler = new HoldfastSessionHandler(getenv('APP_URL'));
+    $handler = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-');
     $session = new Session(new NativeSessionStorage(['use_cookies' => 0], $handler));
     session_id($id ?? '');
     $session->start();
@@ -223,5 +223,12 @@ runTests([
             $_ENV['HOLDFAST'] = $settings;
         }
         same(409, $response->getStatusCode());
+    },
+    'the bundle needs a namespace' => function (): void {
+        $container = new ContainerBuilder();
+        $container->setParameter('session.storage.options', []);
+        (new HoldfastExtension())->load([['url' => 'memory://']], $container);
+        $message = thrown(InvalidArgumentException::class, fn () => $container->get(Holdfast\Backend\Backend::class));
+        same(true, str_contains($message, '"namespace"'));
     },
 ]);

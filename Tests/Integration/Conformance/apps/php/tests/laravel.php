@@ -68,7 +68,8 @@ function registerFormerHandler(Container $app): void
 {
     $app['session']->extend('holdfast', fn () => new HoldfastSessionHandler(
         getenv('APP_URL'),
-        onUnknownID: fn () => $app['session']->setId(null)
+        onUnknownID: fn () => $app['session']->setId(null),
+        namespace: '-',
     ));
     $owner = fn (?string $user) => $app['session']->getHandler()->belongsTo($user);
     $app['events']->listen(

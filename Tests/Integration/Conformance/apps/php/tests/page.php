@@ -9,10 +9,10 @@ declare(strict_types=1);
 require __DIR__ . '/support.php';
 
 if (isset($_GET['former'])) {
-    session_set_save_handler($sessions = new HoldfastSessionHandler(getenv('APP_URL')), true);
+    session_set_save_handler($sessions = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-'), true);
     session_start();
 } else {
-    $sessions = Holdfast\PhpSessions::start([
+    $sessions = Holdfast\PhpSessions::start(REQUIRED + [
         'url' => getenv('APP_URL'),
         'guest_ids' => isset($_COOKIE['guest']) ? [$_COOKIE['guest']] : null,
         'remember_cookies' => ['remember'],

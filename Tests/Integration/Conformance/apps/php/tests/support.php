@@ -17,6 +17,8 @@ use Holdfast\Visitor;
 require_once getenv('APP_DIRECTORY') . '/vendor/autoload.php';
 
 const TIMES = ['IDLE' => [600], 'ABSOLUTE' => [600]];
+/** The settings that plain PHP requires. */
+const REQUIRED = ['namespace' => '-'];
 
 // phpcs:ignore PSR1.Classes.ClassDeclaration.MissingNamespace
 final class UserId
@@ -73,7 +75,7 @@ function newName(): string
 /** @param array<string, mixed> $settings */
 function backend(array $settings = []): Backend
 {
-    return Backends::open(new Settings($settings + ['url' => getenv('APP_URL')]));
+    return Backends::open(new Settings($settings + ['url' => getenv('APP_URL'), 'namespace' => '-']));
 }
 
 /** Sends a command on a connection of its own. */

@@ -21,7 +21,8 @@ function lookUp(string $id): array
 }
 
 ini_set('session.serialize_handler', QUERY['seed'] % 2 ? 'php' : 'php_serialize');
-$sessions = QUERY['driver'] === 'stock' ? null : Holdfast\PhpSessions::start(['url' => getenv('APP_URL')]);
+$settings = ['url' => getenv('APP_URL')] + (QUERY['driver'] === 'previous' ? [] : ['namespace' => '-']);
+$sessions = QUERY['driver'] === 'stock' ? null : Holdfast\PhpSessions::start($settings);
 $sessions ?? session_start(['save_path' => getenv('APP_GATES'), 'use_strict_mode' => 1]);
 
 echo perform([

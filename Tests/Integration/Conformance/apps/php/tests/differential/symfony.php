@@ -80,6 +80,10 @@ function operations(Session $session, Request $request, Kernel $kernel): array
     ];
 }
 
+// The previous release has no namespaces.
+if (QUERY['driver'] === 'previous') {
+    $_ENV['HOLDFAST'] = json_encode(['namespace' => null] + holdfastSettings());
+}
 $kernel = new Kernel((QUERY['driver'] === 'stock' ? 'legacy' : QUERY['driver']) . '_lasting', false);
 $request = Request::createFromGlobals();
 $request->attributes->set('_controller', function () use ($request, $kernel): Response {
