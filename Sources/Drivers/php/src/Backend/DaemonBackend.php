@@ -62,7 +62,7 @@ final class DaemonBackend implements Backend
     public function set(#[\SensitiveParameter] string $id, string $data, ?int $version, ?string &$token = null): ?int
     {
         $command = ['SESSION.SET', $id, $data, ...($version === null ? [] : ['VERSION', $version])];
-        $expected = ['NOSESSION', 'UNREPLICATED'];
+        $expected = ['NOSESSION'];
         $reply = $token ? $this->tryCall([...$command, 'TOKEN', $token, 'UNLOCK'], [...$expected, 'LOCKLOST']) : null;
         if (is_int($reply)) {
             $token = null;
@@ -70,10 +70,7 @@ final class DaemonBackend implements Backend
             // A request that has lost its lock relies on the version.
             $reply = $this->connection->call($command, $expected);
         }
-        if ($reply instanceof HoldfastException) {
-            return $reply->errorCode() === 'UNREPLICATED' ? ($version ?? 0) + 1 : null;
-        }
-        return $reply;
+        return $reply instanceof HoldfastException ? null : $reply;
     }
 
     public function regenerate(
@@ -88,7 +85,7 @@ final class DaemonBackend implements Backend
 
     public function setIdleTimeout(#[\SensitiveParameter] string $id, int $seconds, ?string $ip): void
     {
-        $this->connection->call(['SESSION.TOUCH', $id, 'IDLE', $seconds, ...self::address($ip)], ['UNREPLICATED']);
+        $this->connection->call(['SESSION.TOUCH', $id, 'IDLE', $seconds, ...self::address($ip)]);
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void

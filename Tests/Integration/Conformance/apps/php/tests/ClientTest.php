@@ -260,4 +260,21 @@ runTests([
         $slow->save($id, 'a|i:1;b|i:3;d|O:8:"stdClass":0:{}');
         same('a|i:2;b|i:3;d|O:8:"stdClass":0:{}', command('SESSION.GET', $id)[0]);
     },
+    'a change that no replica confirms is an outage' => function (): void {
+        $changes = [
+            'SESSION.SET' => fn (Session $session) => $session->save($session->id(), 'a|i:2;'),
+            'SESSION.TOUCH' => fn (Session $session) => $session->expireAfter(60),
+            'SESSION.REGENERATE' => fn (Session $session) => $session->rotate(newName()),
+        ];
+        foreach ($changes as $name => $change) {
+            foreach ([true, false] as $locks) {
+                withServer(unconfirmed($name), function (string $path) use ($change, $locks): void {
+                    $session = newSession(['url' => $path, 'lock' => $locks]);
+                    $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]);
+                    thrown(UnavailableException::class, fn () => $change($session));
+                    same(false, isLocked($id));
+                });
+            }
+        }
+    },
 ]);

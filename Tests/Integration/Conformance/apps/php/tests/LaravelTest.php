@@ -366,4 +366,11 @@ runTests([
         $worker = worker(['holdfast.namespace' => null, 'session.driver' => 'array']);
         same(200, $worker(null, fn () => [Auth::loginUsingId(newName()), Auth::logout()])->status);
     },
+    'a save that no replica confirms gives 503 and keeps the cookie' => function (): void {
+        $id = logIn(worker(), newName());
+        withServer(unconfirmed('SESSION.SET'), function (string $path) use ($id): void {
+            $response = worker(['holdfast.url' => $path])($id, fn ($session) => $session->put('a', 1));
+            same([503, $id], [$response->status, $response->id ?? $id]);
+        });
+    },
 ]);

@@ -137,6 +137,12 @@ function relay(Closure $intercept): Closure
     };
 }
 
+/** A relay for which no replica confirms this command. */
+function unconfirmed(string $name): Closure
+{
+    return relay(fn (string $request) => str_contains($request, "$name\r") ? "-UNREPLICATED by 0 replicas\r\n" : null);
+}
+
 function olderDaemon(): Closure
 {
     return relay(fn (string $request) => preg_match('/\n(ANYIP|RENEW)\r|SESSION.CREATE.*IFNOTREVOKED/s', $request)
