@@ -6,6 +6,8 @@ declare(strict_types=1);
 
 namespace Holdfast;
 
+use Closure;
+
 /** @internal The keys that a request has set or removed. */
 final class Changes
 {
@@ -39,15 +41,24 @@ final class Changes
     }
 
     /**
-     * Whether `$mine` and `$theirs` have changed a key of `$base`, with different results.
+     * Whether `$mine` and `$theirs` have both changed a key of `$base`. Equal results count too: two increments have
+     * them, and only one would be stored.
      *
      * @param array<mixed> $mine
      * @param array<mixed> $base
      * @param array<mixed> $theirs
+     * @param ?Closure(string, bool): bool $isRoutine Whether the framework makes the same change to this key in any
+     *     request. The second argument is true for a removal.
      */
-    public static function conflict(array $mine, array $base, array $theirs): bool
+    public static function overlap(array $mine, array $base, array $theirs, ?Closure $isRoutine = null): bool
     {
-        return (new self($base, $mine))->conflictsWith(new self($base, $theirs));
+        [$own, $other] = [new self($base, $mine), new self($base, $theirs)];
+        foreach (array_intersect_key($own->set + $own->removed, $other->set + $other->removed) as $key => $_) {
+            if ($isRoutine === null || !$isRoutine((string) $key, array_key_exists($key, $own->removed))) {
+                return true;
+            }
+        }
+        return $own->conflictsWith($other);
     }
 
     /** Whether both have changed a key, with different results. */

@@ -352,8 +352,9 @@ final class Session
         return new Adoption($this->backend, $this->settings, $this->format, $options);
     }
 
-    private function startFrom(int $version): void
+    private function startFrom(int $version, bool $isCreated): void
     {
+        $this->writer->isOnlyWriter = $isCreated;
         [$this->writer->version, $this->writer->merges] = [$version, $this->lock->isExpected() || $this->alwaysMerges];
     }
 
@@ -387,7 +388,7 @@ final class Session
             $this->settings->log("a session that is bound to another address was used from {$this->visitor->ip}.");
         }
         [$this->id, $this->data, $this->user] = [$id, $record->data, $record->user];
-        $this->startFrom($record->version);
+        $this->startFrom($record->version, false);
         return $values;
     }
 
@@ -397,7 +398,7 @@ final class Session
         $this->isEnded = !$this->backend->create($id, $data, $options);
         if (!$this->isEnded) {
             [$this->id, $this->data, $this->guestData] = [$id, $data, null];
-            $this->startFrom(1);
+            $this->startFrom(1, true);
         }
         return !$this->isEnded;
     }

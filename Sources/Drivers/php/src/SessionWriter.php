@@ -25,6 +25,8 @@ final class SessionWriter
     public int $version = 0;
     /** Whether concurrent changes are merged. Otherwise, a write replaces all data. */
     public bool $merges = false;
+    /** Whether this request has created the session, so that no other request knows its id. */
+    public bool $isOnlyWriter = false;
 
     public function __construct(
         private Backend $backend,
@@ -58,9 +60,12 @@ final class SessionWriter
                 $error->errorCode() === 'CONFLICT' && $attempt < self::MERGES_MAX || throw $error;
             }
             $record = $read();
-            // A write that was retried after a lost reply conflicts with itself.
-            if (!$record instanceof Record || $record->data === $merged) {
-                return $record instanceof Record;
+            if (!$record instanceof Record) {
+                return false;
+            }
+            // A write without a token conflicts with its own retry, which looks like another request's equal write.
+            if ($record->data === $merged && ($this->isOnlyWriter || !$this->lacksLock($id, $isLookup))) {
+                return true;
             }
             $format = $this->format instanceof MergingFormat ? $this->format : throw $error;
             [$merged, $version] = [$format->merge($data, $base, $record->data), $record->version];
@@ -68,13 +73,18 @@ final class SessionWriter
             if (!$format->overwrites($data, $base, $record->data)) {
                 continue;
             }
-            if (!$isLookup && $this->lock->isExpected() && !$this->lock->isHeld($id)) {
+            if ($this->lacksLock($id, $isLookup)) {
                 $this->lock->fail(new SessionBusyException(
                     'LOCKBUSY another request changed the same session key while this one had no lock'
                 ));
             }
             $this->logConflict();
         }
+    }
+
+    private function lacksLock(#[\SensitiveParameter] string $id, bool $isLookup): bool
+    {
+        return !$isLookup && $this->lock->isExpected() && !$this->lock->isHeld($id);
     }
 
     private function logConflict(): void

@@ -64,7 +64,11 @@ final class LaravelFormat implements LinkingFormat
     {
         $own = array_flip(['_previous', '_flash', LinkedLogins::KEY]);
         $decode = fn (string $data): array => array_diff_key($this->decode($data, true) ?? [], $own);
-        return Changes::conflict(...array_map($decode, [$mine, $base, $theirs]));
+        // Every request removes the previous one's flash data, and AuthenticateSession stores the password's hash.
+        $flashed = (array) ($this->decode($base)['_flash']['old'] ?? []);
+        $isRoutine = fn (string $key, bool $isRemoval): bool
+            => $isRemoval ? in_array($key, $flashed, true) : str_starts_with($key, 'password_hash_');
+        return Changes::overlap($decode($mine), $decode($base), $decode($theirs), $isRoutine);
     }
 
     /** Laravel's Redis driver goes through the cache, which serializes the data once more. */

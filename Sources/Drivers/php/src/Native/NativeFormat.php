@@ -66,7 +66,8 @@ final class NativeFormat implements MergingFormat
 
     public function overwrites(string $mine, string $base, string $theirs): bool
     {
-        return false;
+        $decode = fn (string $data): array => PhpSerializer::decode($data, true) ?? [];
+        return Changes::overlap(...array_map($decode, [$mine, $base, $theirs]));
     }
 
     /** Returns the keys of `$mine` that differ from `$base`, or null if there are none. */

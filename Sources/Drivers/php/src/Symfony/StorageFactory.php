@@ -116,7 +116,8 @@ final class StorageFactory implements SessionStorageFactoryInterface
 
     private function newSession(): Session
     {
-        $session = new Session($this->backend, $this->settings, new SymfonyFormat(), $this->visitor());
+        $format = new SymfonyFormat($this->metadataKey);
+        $session = new Session($this->backend, $this->settings, $format, $this->visitor());
         $session->isLookup = !$session->visitor->isRequest;
         $session->ignoresBinding = $session->isLookup && !$this->isServing;
         $choice = $this->requests->getMainRequest()?->attributes->get(self::LOCK_ATTRIBUTE);

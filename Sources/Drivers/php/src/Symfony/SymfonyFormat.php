@@ -17,6 +17,11 @@ use Symfony\Component\Security\Core\Authentication\Token\TokenInterface;
 final class SymfonyFormat implements LinkingFormat
 {
     public const ATTRIBUTES = '_sf2_attributes';
+    private const FLASHES = '_symfony_flashes';
+
+    public function __construct(private string $metadataKey = '_sf2_meta')
+    {
+    }
 
     public function decode(string $data): ?array
     {
@@ -55,8 +60,17 @@ final class SymfonyFormat implements LinkingFormat
 
     public function overwrites(string $mine, string $base, string $theirs): bool
     {
-        $attributes = fn (string $data): array => (array) ($this->decode($data)[self::ATTRIBUTES] ?? []);
-        return Changes::conflict(...array_map($attributes, [$mine, $base, $theirs]));
+        [$mine, $base, $theirs] = array_map(fn (string $data) => $this->decode($data) ?? [], [$mine, $base, $theirs]);
+        foreach (array_diff(array_keys($mine + $base), [$this->metadataKey, LinkedLogins::KEY]) as $bag) {
+            // Every page removes the flash messages that it shows, and the firewall stores its refreshed token.
+            $isRoutine = fn (string $key, bool $isRemoval): bool
+                => $bag === self::FLASHES ? $isRemoval : str_starts_with($key, '_security_');
+            $of = fn (array $values): array => (array) ($values[$bag] ?? []);
+            if (Changes::overlap($of($mine), $of($base), $of($theirs), $isRoutine)) {
+                return true;
+            }
+        }
+        return false;
     }
 
     public function unwrap(string $value): ?string

@@ -9,6 +9,7 @@ use Holdfast\Backend\Backend;
 use Holdfast\Backend\MemoryState;
 use Holdfast\Exception\ConnectionException;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Native\NativeFormat;
 use Holdfast\Session;
@@ -276,5 +277,28 @@ runTests([
                 });
             }
         }
+    },
+    'of two equal changes, the one without the lock fails' => function (): void {
+        // The other request's data, and this one's.
+        foreach ([['n|i:2;', 'n|i:2;'], ['n|i:2;b|i:1;', 'n|i:2;'], ['b|i:1;', 'c|i:1;']] as [$theirs, $mine]) {
+            foreach (['lost', 'skipped'] as $lock) {
+                $backend = backend();
+                $slow = new Session($backend, new Settings(), new NativeFormat(null), new Visitor());
+                $slow->lock->choose($lock === 'lost');
+                $slow->load($id = command('SESSION.CREATE', 'n|i:1;')[0]);
+                (fn () => $this->connection->close())->call($backend);
+                ($quick = newSession())->load($id);
+                $quick->save($id, $theirs);
+                thrown(SessionBusyException::class, fn () => $slow->save($id, $mine));
+                same($theirs, command('SESSION.GET', $id)[0]);
+            }
+        }
+    },
+    "a lost reply to a new session's save is not a conflict" => function (): void {
+        withServer(losingReplyTo('SESSION.SET'), function (string $path): void {
+            ($session = newSession(['url' => $path]))->login(newName(), $id = newName());
+            $session->save($id, 'a|i:1;');
+            same('a|i:1;', command('SESSION.GET', $id)[0]);
+        });
     },
 ]);

@@ -373,4 +373,20 @@ runTests([
             same([503, $id], [$response->status, $response->id ?? $id]);
         });
     },
+    'without the lock, an equal increment fails, but expiring flash data does not' => function (): void {
+        $skip = fn ($app) => $app['events']->listen(
+            Illuminate\Routing\Events\RouteMatched::class,
+            fn ($event) => $event->route->middleware('session.lock:off')
+        );
+        foreach ([503 => fn ($session) => $session->increment('n'), 200 => fn () => null] as $status => $change) {
+            $id = ($worker = worker([], $skip))(null, fn ($session) => $session->flash('notice', 'saved'))->id;
+            same($status, $worker($id, function ($session) use ($id, $change): void {
+                $other = new Illuminate\Session\Store('other', clone $session->getHandler(), $id);
+                $other->getHandler()->id = null;
+                $other->start();
+                array_map($change, [$other, $session]);
+                $other->save();
+            })->status);
+        }
+    },
 ]);

@@ -231,4 +231,18 @@ runTests([
         $message = thrown(InvalidArgumentException::class, fn () => $container->get(Holdfast\Backend\Backend::class));
         same(true, str_contains($message, '"namespace"'));
     },
+    'equal changes to any bag conflict, except for those that Symfony makes itself' => function (): void {
+        $cases = [
+            ['_sf2_attributes', ['n' => 1], ['n' => 2], true],
+            ['_extra', ['n' => 1], ['n' => 2], true],
+            ['_symfony_flashes', [], ['notice' => ['saved']], true],
+            ['_symfony_flashes', ['notice' => ['saved']], [], false],
+            ['_sf2_attributes', ['_security_main' => 'old'], ['_security_main' => 'new'], false],
+            ['_sf2_meta', ['u' => 1], ['u' => 2], false],
+        ];
+        foreach ($cases as [$bag, $before, $after, $expected]) {
+            [$base, $changed] = ["$bag|" . serialize($before), "$bag|" . serialize($after)];
+            same([$bag => $expected], [$bag => (new SymfonyFormat())->overwrites($changed, $base, $changed)]);
+        }
+    },
 ]);
