@@ -7,6 +7,7 @@ use Holdfast\Backend\Backends;
 use Holdfast\Exception\ConnectionException;
 use Holdfast\Laravel\LaravelLabel;
 use Holdfast\Laravel\RequestEnd;
+use Holdfast\Native\Cookie;
 use Holdfast\Native\Handler;
 use Holdfast\Settings;
 
@@ -36,6 +37,7 @@ final class HoldfastSessionHandler implements
      * @param ?Closure $onUnknownID Makes a framework replace an id that has no session.
      * @param ?string $namespace The setting `namespace`, which is required.
      * @param DateTimeInterface|string|null $namespaceSince The setting `namespace_since`.
+     * @param bool $cookieDefaults The setting `cookie_defaults`.
      */
     public function __construct(
         #[\SensitiveParameter] string $socket = '/run/holdfast/holdfast.sock',
@@ -45,6 +47,7 @@ final class HoldfastSessionHandler implements
         ?Closure $onUnknownID = null,
         ?string $namespace = null,
         DateTimeInterface|string|null $namespaceSince = null,
+        bool $cookieDefaults = true,
     ) {
         // Earlier releases passed the address to phpredis, which also accepts a host name.
         $url = preg_match('~^/|://~', $socket) ? preg_replace(['~^tcp:~', '~^tls:~'], ['redis:', 'rediss:'], $socket)
@@ -62,6 +65,8 @@ final class HoldfastSessionHandler implements
         } elseif (function_exists('session_status') && session_status() === PHP_SESSION_NONE && !headers_sent()) {
             // Without strict mode, PHP would store data under an id that the browser chose.
             ini_set('session.use_strict_mode', '1');
+            $cookieDefaults && Cookie::applyDefaults();
+            Cookie::keepPrivateWhenSent();
         }
     }
 

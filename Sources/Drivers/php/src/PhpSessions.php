@@ -46,6 +46,8 @@ final class PhpSessions extends Sessions
         parent::__construct(Backends::open($parsed), $parsed);
         $this->handler = new Handler($this->backend, $parsed, $parsed->userKey);
         ini_set('session.use_strict_mode', '1');
+        $parsed->cookieDefaults && Cookie::applyDefaults();
+        ResponseGuard::isInstalled() || Cookie::keepPrivateWhenSent();
         session_set_save_handler($this->handler, true);
     }
 

@@ -33,6 +33,7 @@ final class Settings
     public ?int $limit = null;
     public string $limitPolicy = 'evict';
     public string $bind = 'off';
+    public bool $cookieDefaults = true;
     public bool $countFailedLogins = false;
     /** @var list<string> */
     public array $rememberCookies = [];
@@ -165,7 +166,7 @@ final class Settings
             ],
             'lock_wait' => [self::waitSeconds($value), 'a number of seconds from 0 to 3600'],
             'protocol' => [$integer(2, 3), '2 or 3'],
-            'lock', 'migrate', 'count_failed_logins', 'revoke_closed_accounts'
+            'lock', 'migrate', 'count_failed_logins', 'revoke_closed_accounts', 'cookie_defaults'
                 => [filter_var($value, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE), 'true or false'],
             'idle', 'absolute' => [$integer(1, PHP_INT_MAX), 'a positive whole number of seconds'],
             'limit' => [$integer(1, 10000), 'a whole number from 1 to 10000'],

@@ -13,6 +13,7 @@ use Holdfast\Exception\UnavailableException;
 use Holdfast\IgnoredOptions;
 use Holdfast\Sessions;
 use Holdfast\Settings;
+use Holdfast\SharedCaches;
 use Illuminate\Auth\Events;
 use Illuminate\Contracts\Container\Container;
 use Illuminate\Contracts\Debug\ExceptionHandler;
@@ -68,6 +69,11 @@ final class HoldfastServiceProvider extends ServiceProvider
         });
         $events->listen(RequestHandled::class, static function (RequestHandled $event): void {
             LaravelSessions::openStore()?->finishRequest($event->response);
+            // Middleware can make an error page public too.
+            $error = $event->response->exception ?? null;
+            if ($error instanceof UnavailableException || $error instanceof SessionLimitException) {
+                SharedCaches::exclude($event->response);
+            }
         });
         $this->callAfterResolving(ExceptionHandler::class, static function (ExceptionHandler $handler): void {
             if (method_exists($handler, 'map')) {

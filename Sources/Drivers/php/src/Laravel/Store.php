@@ -6,13 +6,16 @@ declare(strict_types=1);
 
 namespace Holdfast\Laravel;
 
+use Holdfast\CookieDefaults;
 use Holdfast\LinkedLogins;
 use Holdfast\Session;
+use Holdfast\SharedCaches;
 use Holdfast\Visitor;
 use Illuminate\Contracts\Encryption\Encrypter;
 use Illuminate\Http\Request;
 use Illuminate\Routing\Route;
 use Illuminate\Session\Store as BaseStore;
+use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Response;
 
 /**
@@ -212,17 +215,23 @@ final class Store extends BaseStore
         if (Nesting::depth() > $this->depth) {
             return;
         }
+        $isHttps = $this->request?->isSecure()
+            || CookieDefaults::isForwardedHttps($this->request?->headers->get('X-Forwarded-Proto'));
         $this->closeRequest();
         $lifetime = $this->get(Session::LIFETIME_KEY);
         foreach ($response->headers->getCookies() as $cookie) {
-            if ($cookie->getName() !== $this->name || $cookie->isCleared()) {
+            if ($cookie->getName() !== $this->name) {
                 continue;
             }
-            if ($this->handler->session?->id() === null) {
+            if (!$cookie->isCleared() && $this->handler->session?->id() === null) {
                 $response->headers->removeCookie($this->name, $cookie->getPath(), $cookie->getDomain());
-            } elseif (is_int($lifetime)) {
-                $response->headers->setCookie($cookie->withExpires(time() + $lifetime));
+                continue;
             }
+            if (!$cookie->isCleared() && is_int($lifetime)) {
+                $cookie = $cookie->withExpires(time() + $lifetime);
+            }
+            $response->headers->setCookie($this->withDefaults($cookie, $isHttps));
+            SharedCaches::exclude($response);
         }
     }
 
@@ -241,6 +250,16 @@ final class Store extends BaseStore
             $this->useId($this->generateSessionId());
         }
         return $values;
+    }
+
+    /** Laravel's own default for `http_only` is already true. */
+    private function withDefaults(Cookie $cookie, bool $isHttps): Cookie
+    {
+        if (!$this->handler->settings->cookieDefaults) {
+            return $cookie;
+        }
+        $cookie = $isHttps && config('session.secure') === null ? $cookie->withSecure(true) : $cookie;
+        return $cookie->withSameSite($cookie->getSameSite() ?? Cookie::SAMESITE_LAX);
     }
 
     private function isSubRequest(): bool

@@ -20,6 +20,12 @@ final class Caller
         return in_array($name, self::frames(), true);
     }
 
+    /** Whether PHP is running this package's callback at the end of the request, and not for a call by the app. */
+    public static function isEngine(): bool
+    {
+        return preg_grep('/^Holdfast|^\{closure:Holdfast/', self::frames(), PREG_GREP_INVERT) === [];
+    }
+
     /** Whether the session continues under another id. An emptied session that gets a new id is a logout. */
     public static function isRotating(): bool
     {

@@ -6,9 +6,36 @@ declare(strict_types=1);
 
 namespace Holdfast\Native;
 
+use Holdfast\CookieDefaults;
+use Holdfast\SharedCaches;
+
 /** @internal Edits the cookie headers of PHP's response. */
 final class Cookie
 {
+    /** Sets the attributes that the app has not chosen. The app can still change them until the session starts. */
+    public static function applyDefaults(): void
+    {
+        $isHttps = !in_array(strtolower((string) ($_SERVER['HTTPS'] ?? '')), ['', 'off'], true)
+            || CookieDefaults::isForwardedHttps($_SERVER['HTTP_X_FORWARDED_PROTO'] ?? null);
+        foreach (CookieDefaults::forPhp($isHttps) as $attribute => $value) {
+            ini_set("session.cookie_$attribute", (string) $value);
+        }
+    }
+
+    /** Makes the response private if it sets or deletes the session cookie. */
+    public static function keepPrivate(): void
+    {
+        if (preg_grep('/^Set-Cookie: ' . preg_quote((string) session_name(), '/') . '=/i', headers_list())) {
+            SharedCaches::excludeCurrent();
+        }
+    }
+
+    /** The app may set `Cache-Control` until its first output. PHP keeps only the last such callback. */
+    public static function keepPrivateWhenSent(): void
+    {
+        headers_sent() || header_register_callback([self::class, 'keepPrivate']);
+    }
+
     /** Whether the response sets the session cookie to this id. */
     public static function carries(string $id): bool
     {

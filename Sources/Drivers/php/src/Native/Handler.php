@@ -307,6 +307,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         if ($id !== null && ($id !== $this->phpId || $this->hasNewLifetime || $lifetime && Cookie::carries($id))) {
             Cookie::send($id, $lifetime);
         }
+        headers_sent() || Cookie::keepPrivate();
     }
 
     private function announceNext(?string $id): void

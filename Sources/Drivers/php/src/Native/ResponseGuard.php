@@ -10,6 +10,7 @@ use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Settings;
+use Holdfast\SharedCaches;
 use Throwable;
 
 /**
@@ -23,14 +24,25 @@ final class ResponseGuard
     /** Larger responses are sent in chunks, so that a download does not fill the memory. */
     private const BUFFER_BYTES = 1 << 20;
 
+    private static bool $isInstalled = false;
+
+    public static function isInstalled(): bool
+    {
+        return self::$isInstalled;
+    }
+
     public static function install(Settings $settings): void
     {
-        ob_start(null, self::BUFFER_BYTES);
+        self::$isInstalled = true;
+        ob_start(static fn (string $output, int $phase) => self::pass($output, $phase), self::BUFFER_BYTES);
         $previous = set_exception_handler(static function (Throwable $error) use (&$previous): void {
             if ($error instanceof UnavailableException || $error instanceof SessionLimitException && !$previous) {
                 self::respond($error);
             } elseif ($previous !== null) {
-                $error instanceof SessionLimitException && !headers_sent() && http_response_code(409);
+                if ($error instanceof SessionLimitException && !headers_sent()) {
+                    http_response_code(409);
+                    SharedCaches::excludeCurrent();
+                }
                 $previous($error);
             } else {
                 set_exception_handler(null);
@@ -50,6 +62,16 @@ final class ResponseGuard
         });
     }
 
+    private static function pass(string $output, int $phase): string
+    {
+        headers_sent() || Cookie::keepPrivate();
+        if ($phase & PHP_OUTPUT_HANDLER_FINAL && !Caller::isEngine()) {
+            // Only an app that removes the buffer needs this, which replaces the app's own header callback.
+            Cookie::keepPrivateWhenSent();
+        }
+        return $output;
+    }
+
     private static function respond(HoldfastException $error): void
     {
         if (headers_sent()) {
@@ -67,6 +89,8 @@ final class ResponseGuard
             default => [500, 'Your changes could not be saved.'],
         };
         header('Content-Type: text/plain; charset=utf-8', true, $status);
+        header('Cache-Control: no-store');
+        SharedCaches::excludeCurrent();
         if ($status === 503) {
             header('Retry-After: ' . UnavailableException::RETRY_AFTER_SECONDS);
         }

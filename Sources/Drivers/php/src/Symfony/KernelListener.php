@@ -6,8 +6,10 @@ declare(strict_types=1);
 
 namespace Holdfast\Symfony;
 
+use Holdfast\CookieDefaults;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
+use Holdfast\SharedCaches;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Request;
@@ -21,6 +23,9 @@ use Symfony\Component\HttpKernel\KernelEvents;
 /** @internal Gives the package's errors their statuses, and makes the response's cookie agree with what is stored. */
 final class KernelListener implements EventSubscriberInterface
 {
+    /** Marks a request that gets one of the package's error pages. */
+    private const FAILED_ATTRIBUTE = '_holdfast_failed';
+
     /** @param array<string, mixed> $options The options of `framework.session`. */
     public function __construct(private array $options, private StorageFactory $storages)
     {
@@ -52,6 +57,7 @@ final class KernelListener implements EventSubscriberInterface
         // Twig wraps the exceptions of a template.
         for ($error = $event->getThrowable(); $error !== null; $error = $error->getPrevious()) {
             if ($error instanceof UnavailableException) {
+                $event->getRequest()->attributes->set(self::FAILED_ATTRIBUTE, true);
                 $event->setThrowable(
                     new ServiceUnavailableHttpException($error::RETRY_AFTER_SECONDS, $error::PUBLIC_MESSAGE)
                 );
@@ -62,12 +68,16 @@ final class KernelListener implements EventSubscriberInterface
     public function onRejection(ExceptionEvent $event): void
     {
         if ($event->getThrowable() instanceof SessionLimitException) {
+            $event->getRequest()->attributes->set(self::FAILED_ATTRIBUTE, true);
             $event->setThrowable(new ConflictHttpException(SessionLimitException::PUBLIC_MESSAGE));
         }
     }
 
     public function onResponse(ResponseEvent $event): void
     {
+        if ($event->getRequest()->attributes->has(self::FAILED_ATTRIBUTE)) {
+            SharedCaches::exclude($event->getResponse());
+        }
         $storage = $event->isMainRequest() ? HttpSession::storageOf($event->getRequest(), true) : null;
         $session = $storage?->usedSession();
         if ($session === null) {
@@ -86,6 +96,7 @@ final class KernelListener implements EventSubscriberInterface
             : $id !== ($request->cookies->all()[$name] ?? null) || $storage->hasNewLifetime;
         if ($hasChanged && ($this->options['use_cookies'] ?? true)) {
             $headers->setCookie($this->cookie($request, $name, $id, $storage->lifetime()));
+            SharedCaches::exclude($event->getResponse());
         }
     }
 
@@ -98,7 +109,11 @@ final class KernelListener implements EventSubscriberInterface
     /** Without an id, the cookie is a deletion. */
     private function cookie(Request $request, string $name, ?string $id, ?int $lifetime): Cookie
     {
-        $option = fn (string $key): mixed => $this->options["cookie_$key"] ?? session_get_cookie_params()[$key];
+        $hasDefaults = $this->storages->settings->cookieDefaults;
+        $isHttps = $request->isSecure()
+            || $hasDefaults && CookieDefaults::isForwardedHttps($request->headers->get('X-Forwarded-Proto'));
+        $defaults = ($hasDefaults ? CookieDefaults::forPhp($isHttps) : []) + session_get_cookie_params();
+        $option = fn (string $key): mixed => $this->options["cookie_$key"] ?? $defaults[$key];
         $lifetime ??= (int) $option('lifetime');
         return Cookie::create(
             $name,
@@ -106,7 +121,7 @@ final class KernelListener implements EventSubscriberInterface
             $id === null ? 1 : ($lifetime > 0 ? time() + $lifetime : 0),
             $option('path'),
             $option('domain') ?: null,
-            $option('secure') === 'auto' ? $request->isSecure() : (bool) $option('secure'),
+            $option('secure') === 'auto' ? $isHttps : (bool) $option('secure'),
             (bool) $option('httponly'),
             false,
             $option('samesite') ?: null,

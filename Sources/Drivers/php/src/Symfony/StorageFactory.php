@@ -39,7 +39,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
     /** @param array<string, mixed> $options The options of `framework.session`. */
     public function __construct(
         private Backend $backend,
-        private Settings $settings,
+        public Settings $settings,
         private RequestStack $requests,
         private array $options,
         private string $metadataKey,

@@ -389,4 +389,25 @@ runTests([
             })->status);
         }
     },
+    'the cookie has safe attributes unless the app chose others' => function (): void {
+        $cases = [
+            [[], 'https', [true, true, 'lax']],
+            [[], 'http', [false, true, 'lax']],
+            [['session.secure' => false, 'session.same_site' => 'strict'], 'https', [false, true, 'strict']],
+            [['holdfast.cookie_defaults' => false], 'https', [false, true, null]],
+        ];
+        foreach ($cases as [$config, $protocol, $expected]) {
+            $cookie = worker($config)(null, fn () => request()->headers->set('X-Forwarded-Proto', $protocol))
+                ->cookies['laravel_session'];
+            same($expected, [$cookie->isSecure(), $cookie->isHttpOnly(), $cookie->getSameSite()]);
+        }
+    },
+    'middleware cannot make a cookie or an outage public' => function (): void {
+        $publish = fn (Container $app) => $app[Kernel::class]
+            ->pushMiddleware(fn ($request, Closure $next) => $next($request)->setSharedMaxAge(60));
+        foreach ([200 => getenv('APP_URL'), 503 => getenv('APP_GATES') . '/missing'] as $status => $url) {
+            $response = worker(['holdfast.url' => $url], $publish)(newName(), fn () => null);
+            same([$status, 1], [$response->status, preg_match('/^(no-cache, )?private$/', $response->cacheControl)]);
+        }
+    },
 ]);

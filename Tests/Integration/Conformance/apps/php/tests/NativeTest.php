@@ -21,6 +21,23 @@ function page(?string $id, string $code, bool $isFormer = false): object
     return (object) ['status' => $status, 'body' => $body, 'id' => array_pop($ids[1]), 'cookies' => $cookies];
 }
 
+/** Runs code that sets up the driver with `$settings`, and returns the response's header lines and body. */
+function bare(string $code, string ...$headers): string
+{
+    $body = file_get_contents(URL . '/?bare', false, stream_context_create(['http' => [
+        'method' => 'POST', 'content' => "use Holdfast\\PhpSessions; $code", 'ignore_errors' => true,
+        'header' => ['Content-Type: text/plain', ...$headers],
+    ]]));
+    return implode("\n", $http_response_header) . "\n\n$body";
+}
+
+/** Returns the first group of the pattern's last match in a line of the response. */
+function found(string $pattern, string $response): ?string
+{
+    preg_match_all("~$pattern~m", $response, $matches);
+    return array_pop($matches[1]);
+}
+
 function loggedIn(string $user): string
 {
     return page(null, "\$sessions->login('$user');")->id;
@@ -247,5 +264,39 @@ runTests([
     'an id is no longer than those of PHP' => fn () => same(32, strlen(loggedIn(newName()))),
     'an exception of the app is not an outage' => function (): void {
         same(500, page(null, 'throw new RedisException("NOMASTER");')->status);
+    },
+    'the cookie has safe attributes unless the app chose others' => function (): void {
+        [$start, $https] = ['PhpSessions::start($settings', 'X-Forwarded-Proto: HTTPS, http'];
+        $cases = [
+            ["$start);", 'X-Forwarded-Proto: http', '; HttpOnly; SameSite=Lax'],
+            ["$start);", $https, '; secure; HttpOnly; SameSite=Lax'],
+            ["\$_SERVER['HTTPS'] = 'on'; $start);", 'Accept: */*', '; secure; HttpOnly; SameSite=Lax'],
+            ["$start, ['cookie_secure' => 0, 'cookie_httponly' => 0]);", $https, '; SameSite=Lax'],
+            ["ini_set('session.cookie_samesite', 'Strict'); $start);", $https, '; secure; HttpOnly; SameSite=Strict'],
+            ["$start + ['cookie_defaults' => false]);", $https, ''],
+        ];
+        foreach ($cases as [$code, $header, $attributes]) {
+            same([$code, $attributes], [$code, found('path=/(.*)', bare("$code \$_SESSION['a'] = 1;", $header))]);
+        }
+    },
+    'a public page is private while it has a session cookie' => function (): void {
+        $public = 'header("Cache-Control: public, max-age=5, s-maxage=60"); echo "page";';
+        foreach (['PhpSessions::start($settings);', 'new PhpSessions($settings); session_start();'] as $start) {
+            foreach (['', 'session_write_close();', 'session_write_close(); while (@ob_end_clean());'] as $close) {
+                $response = bare($code = "$start \$_SESSION['a'] = 1; $close $public");
+                same('max-age=5, private', found('^Cache-Control: (.*)', $response));
+                $response = bare($code, 'Cookie: ' . found('(PHPSESSID=\w+)', $response));
+                same('public, max-age=5, s-maxage=60', found('^Cache-Control: (.*)', $response));
+            }
+        }
+    },
+    "start() keeps the app's header callback" => function (): void {
+        $code = 'header_register_callback(fn () => header("Own: 1")); PhpSessions::start($settings); echo "page";';
+        same('1', found('^Own: (.*)', bare("$code \$_SESSION['a'] = 1;")));
+    },
+    "the driver's error page is not cacheable" => function (): void {
+        $response = bare('PhpSessions::start(["url" => getenv("APP_GATES") . "/missing"] + $settings);'
+            . 'header("Cache-Control: public, s-maxage=60"); $_SESSION["a"] = 1;');
+        same(['503', 'no-store'], [found('^HTTP\S+ (\d+)', $response), found('^Cache-Control: (.*)', $response)]);
     },
 ]);

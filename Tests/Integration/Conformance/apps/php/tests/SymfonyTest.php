@@ -15,6 +15,7 @@ use Symfony\Component\DependencyInjection\ParameterBag\ContainerBag;
 use Symfony\Component\EventDispatcher\EventDispatcher;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
+use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpFoundation\Session\Session;
 use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 use Symfony\Component\HttpFoundation\StreamedResponse;
@@ -46,6 +47,23 @@ function steps(?string $id, array ...$steps): object
     return get($id, '/do?steps=' . urlencode(json_encode($steps)));
 }
 
+/** Serves a page that a listener makes public, and that tells Symfony to leave its cache headers unchanged. */
+function publicPage(array $settings, array $server = []): Response
+{
+    [$original, $_ENV['HOLDFAST']] = [$_ENV['HOLDFAST'], json_encode($settings + holdfastSettings())];
+    ob_start();
+    try {
+        ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
+        $kernel->getContainer()->get('event_dispatcher')->addListener('kernel.response', fn ($event) => $event
+            ->getResponse()->setSharedMaxAge(60)->headers->set('Symfony-Session-NoAutoCacheControl', 'true'));
+        $query = ['steps' => '[["set", "a", "1"]]'];
+        return $kernel->handle(Request::create('/do', 'GET', $query, ['PHPSESSID' => newName()], [], $server));
+    } finally {
+        ob_end_clean();
+        $_ENV['HOLDFAST'] = $original;
+    }
+}
+
 /** Runs the body with Symfony's native storage and HoldfastSessionHandler, as earlier releases did. */
 function former(?string $id, Closure $body): string
 {
@@ -60,6 +78,18 @@ function former(?string $id, Closure $body): string
 }
 
 runTests([
+    'the cookie has safe attributes' => function (): void {
+        foreach (['https' => true, 'http' => false] as $protocol => $isSecure) {
+            [$cookie] = publicPage([], ['HTTP_X_FORWARDED_PROTO' => $protocol])->headers->getCookies();
+            same([$isSecure, true, 'lax'], [$cookie->isSecure(), $cookie->isHttpOnly(), $cookie->getSameSite()]);
+        }
+    },
+    'a listener cannot make a cookie or an outage public' => function (): void {
+        foreach ([200 => getenv('APP_URL'), 503 => getenv('APP_GATES') . '/missing'] as $status => $url) {
+            $response = publicPage(['url' => $url]);
+            same([$status, 'private'], [$response->getStatusCode(), $response->headers->get('Cache-Control')]);
+        }
+    },
     'a worker keeps its visitors apart' => function (): void {
         $users = [newName(), newName()];
         $ids = array_map(fn (string $user) => steps(null, ['login', $user])->id, $users);

@@ -54,6 +54,7 @@ function worker(array $config = [], ?Closure $boot = null): Closure
             'result' => json_decode($response->getContent())->result ?? null,
             'id' => ($cookies['laravel_session'] ?? null)?->getValue(),
             'cookies' => $cookies,
+            'cacheControl' => $response->headers->get('Cache-Control'),
         ];
     };
 }

@@ -8,7 +8,10 @@ declare(strict_types=1);
 
 require __DIR__ . '/support.php';
 
-if (isset($_GET['former'])) {
+if (isset($_GET['bare'])) {
+    // The code starts the session itself.
+    $settings = REQUIRED + ['url' => getenv('APP_URL')];
+} elseif (isset($_GET['former'])) {
     session_set_save_handler($sessions = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-'), true);
     session_start();
 } else {

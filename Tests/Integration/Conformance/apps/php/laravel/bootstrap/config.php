@@ -14,7 +14,7 @@ return [
         'lottery' => [2, 100],
         'path' => '/',
         'domain' => null,
-        'secure' => false,
+        'secure' => null,
     ],
     'auth' => [
         'defaults' => ['guard' => 'web'],
