@@ -32,8 +32,8 @@ final class HoldfastSessionHandler implements
     /**
      * @param string $socket A socket path, or any other value of the `url` setting.
      * @param bool $isLocking Whether requests of one session wait for each other. Otherwise the last write wins.
-     * @param int $idleSeconds The idle timeout. `session.gc_maxlifetime` is ignored.
-     * @param int $days The absolute lifetime.
+     * @param ?int $idleSeconds The setting `idle`.
+     * @param ?int $days The setting `absolute`, in days.
      * @param ?Closure $onUnknownID Makes a framework replace an id that has no session.
      * @param ?string $namespace The setting `namespace`, which is required.
      * @param DateTimeInterface|string|null $namespaceSince The setting `namespace_since`.
@@ -42,8 +42,8 @@ final class HoldfastSessionHandler implements
     public function __construct(
         #[\SensitiveParameter] string $socket = '/run/holdfast/holdfast.sock',
         bool $isLocking = true,
-        int $idleSeconds = 7200,
-        int $days = 30,
+        ?int $idleSeconds = null,
+        ?int $days = null,
         ?Closure $onUnknownID = null,
         ?string $namespace = null,
         DateTimeInterface|string|null $namespaceSince = null,
@@ -53,7 +53,8 @@ final class HoldfastSessionHandler implements
         $url = preg_match('~^/|://~', $socket) ? preg_replace(['~^tcp:~', '~^tls:~'], ['redis:', 'rediss:'], $socket)
             : "redis://$socket";
         $settings = new Settings([
-            'url' => $url, 'lock' => $isLocking, 'idle' => $idleSeconds, 'absolute' => $days * 86400,
+            'url' => $url, 'lock' => $isLocking, 'idle' => $idleSeconds,
+            'absolute' => $days === null ? null : $days * 86400,
             'namespace' => $namespace, 'namespace_since' => $namespaceSince,
         ]);
         // After a switch to the Laravel provider, a password change must still find these sessions.

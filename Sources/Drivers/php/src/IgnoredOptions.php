@@ -42,11 +42,6 @@ final class IgnoredOptions
         }
     }
 
-    public static function ofLifetime(Settings $settings, int $idle): void
-    {
-        self::warn($settings, "\"session.gc_maxlifetime\" is ignored, and the idle timeout is $idle s. Set \"idle\".");
-    }
-
     /** Apps that share one copy of the package each get their own warning. */
     private static function warn(Settings $settings, string $message): void
     {

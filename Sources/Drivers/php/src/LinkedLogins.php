@@ -90,10 +90,10 @@ final class LinkedLogins
         }
     }
 
-    public function expireAfter(int $seconds, ?string $ip): void
+    public function setTimeouts(int $idle, ?int $absolute, ?string $ip): void
     {
         foreach ($this->ids as $id) {
-            $this->backend->setIdleTimeout($id, $seconds + self::MARGIN_SECONDS, $ip);
+            $this->backend->setTimeouts($id, min(Lifetime::MAX, $idle + self::MARGIN_SECONDS), $absolute, $ip);
         }
     }
 
@@ -103,7 +103,7 @@ final class LinkedLogins
      */
     private static function withMargin(array $options): array
     {
-        $options['IDLE'][0] += self::MARGIN_SECONDS;
+        $options['IDLE'][0] = min(Lifetime::MAX, $options['IDLE'][0] + self::MARGIN_SECONDS);
         return $options;
     }
 }

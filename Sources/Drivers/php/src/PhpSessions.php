@@ -16,9 +16,7 @@ use InvalidArgumentException;
 /** Stores PHP's `$_SESSION` in Holdfast. */
 final class PhpSessions extends Sessions
 {
-    private const IGNORED_START_OPTIONS = ['gc_maxlifetime', 'sid_length', 'sid_bits_per_character'];
-    /** PHP's default for `session.gc_maxlifetime`. */
-    private const STOCK_LIFETIME_SECONDS = 1440;
+    private const IGNORED_START_OPTIONS = ['sid_length', 'sid_bits_per_character'];
 
     private Handler $handler;
 
@@ -34,12 +32,6 @@ final class PhpSessions extends Sessions
             throw new InvalidArgumentException('Holdfast needs session.serialize_handler = php or php_serialize.');
         }
         $parsed = new Settings($settings);
-        $parsed->idle ??= session_get_cookie_params()['lifetime'] ?: null;
-        $lifetime = (int) ini_get('session.gc_maxlifetime');
-        $idle = $parsed->idle ?? Settings::DEFAULT_IDLE_SECONDS;
-        if (!isset($settings['idle']) && !in_array($lifetime, [self::STOCK_LIFETIME_SECONDS, $idle], true)) {
-            IgnoredOptions::ofLifetime($parsed, $idle);
-        }
         $parsed->migratePrefix ??= 'PHPREDIS_SESSION:';
         IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins', 'revoke_closed_accounts']);
         IgnoredOptions::ofStockStore($parsed, ['session.save_path' => str_contains(session_save_path(), '://')]);
@@ -60,7 +52,6 @@ final class PhpSessions extends Sessions
      */
     public static function start(#[\SensitiveParameter] array $settings = [], array $options = []): self
     {
-        $settings['idle'] ??= ($options['cookie_lifetime'] ?? 0) ?: null;
         // The guard's shutdown function must save the session before PHP's own does.
         ResponseGuard::install(new Settings($settings));
         $sessions = new self($settings);

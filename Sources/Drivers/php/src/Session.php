@@ -37,6 +37,9 @@ final class Session
     /** Whether concurrent changes are merged even if the setting `lock` is off. */
     public bool $alwaysMerges = false;
     public SessionLock $lock;
+    private Lifetime $lifetime;
+    /** The shortest TTL of the session and its linked sessions at the last read, unless it has changed since. */
+    private ?int $ttlSeconds = null;
     private SessionWriter $writer;
     private LinkedLogins $linked;
     /** @var array<string> The linked sessions that the stored data names. */
@@ -64,7 +67,12 @@ final class Session
         $this->lock = new SessionLock($backend, $settings);
         $this->writer = new SessionWriter($backend, $settings, $format, $this->lock);
         $this->linked = new LinkedLogins($backend);
-        $this->idle = $settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
+        $this->useLifetime(new Lifetime($settings));
+    }
+
+    public function useLifetime(Lifetime $lifetime): void
+    {
+        [$this->lifetime, $this->idle] = [$lifetime, $lifetime->idle];
     }
 
     /** Ids are no longer than PHP's own, because apps store them in columns of that size. */
@@ -271,7 +279,7 @@ final class Session
                 $this->forget($this->isEnded || $this->id !== null);
                 $this->create($newId, $data ?? '', $options);
             }
-            $this->user = $user;
+            [$this->user, $this->ttlSeconds] = [$user, null];
             return $isMoved;
         });
     }
@@ -289,7 +297,7 @@ final class Session
             }
             $this->forget($this->isEnded && !$this->wasSuperseded);
         });
-        $this->idle = $this->settings->idle ?? Settings::DEFAULT_IDLE_SECONDS;
+        $this->idle = $this->lifetime->idle;
     }
 
     /** Revokes a session by its id, also if it is still in the fallback store. */
@@ -304,12 +312,22 @@ final class Session
         if ($seconds < 1) {
             throw new \InvalidArgumentException("A session's lifetime must be at least 1 second.");
         }
-        $this->idle = $seconds;
+        [$this->idle, $this->ttlSeconds] = [min(Lifetime::MAX, $seconds), null];
+        [$absolute, $ip] = [$this->lifetime->renewal($this->idle), $this->visitor->ip];
         if ($this->id !== null) {
-            $this->attempt(fn () => $this->backend->setIdleTimeout($this->id, $seconds, $this->visitor->ip));
+            $this->attempt(fn () => $this->backend->setTimeouts($this->id, $this->idle, $absolute, $ip));
         }
         if ($this->linked->ids !== []) {
-            $this->attempt(fn () => $this->linked->expireAfter($seconds, $this->visitor->ip));
+            $this->attempt(fn () => $this->linked->setTimeouts($this->idle, $absolute, $ip));
+        }
+    }
+
+    /** Call it if the response sends the cookie again, so that the session does not end before that cookie. */
+    public function followCookie(): void
+    {
+        $isOwn = $this->id !== null && !$this->isLookup && !$this->hasFormerData;
+        if ($isOwn && $this->ttlSeconds !== null && $this->lifetime->isOutdated($this->idle, $this->ttlSeconds)) {
+            $this->expireAfter($this->idle);
         }
     }
 
@@ -370,7 +388,12 @@ final class Session
             return Backend::REFUSED;
         }
         $this->linked->ids = array_filter((array) ($values[LinkedLogins::KEY] ?? []), 'is_string');
-        $refusal = $this->linked->refusal(fn (string $linkedId): Record|string => $this->read($linkedId));
+        $this->ttlSeconds = $record->ttlSeconds;
+        $refusal = $this->linked->refusal(function (string $linkedId): Record|string {
+            $link = $this->read($linkedId);
+            $this->ttlSeconds = min($this->ttlSeconds, $link->ttlSeconds ?? $this->ttlSeconds);
+            return $link;
+        });
         if ($refusal !== null) {
             // Another request may have logged that user out since the read, and kept the session.
             $current = $this->read($id);
@@ -407,7 +430,7 @@ final class Session
     {
         if ($this->data === '' && $this->user === null) {
             // The session may be a placeholder from reserve().
-            $this->backend->setIdleTimeout($this->id, $this->idle, $this->visitor->ip);
+            $this->backend->setTimeouts($this->id, $this->idle, null, $this->visitor->ip);
         }
         $read = fn (): Record|string => $this->read($this->id);
         $isStored = $this->writer->write($this->id, $data, $this->data, $read, $this->isLookup);
@@ -447,7 +470,7 @@ final class Session
         $this->release();
         [$this->id, $this->data, $this->user, $this->isEnded] = [null, '', null, $isEnded];
         $this->wasSuperseded = $this->wasLostAtRead = $this->hasFormerData = false;
-        $this->guestData = null;
+        $this->guestData = $this->ttlSeconds = null;
     }
 
     /** @return array<string, list<string|int>> */
@@ -462,7 +485,7 @@ final class Session
     private function options(?string $user = null): array
     {
         $ip = $this->visitor->ip;
-        $options = ['IDLE' => [$this->idle], 'ABSOLUTE' => [$this->settings->absolute]];
+        $options = $this->lifetime->options($this->idle);
         $options += ['META' => [$this->visitor->meta($this->settings->label)]] + ($ip === null ? [] : ['IP' => [$ip]]);
         if ($user !== null && $this->settings->bind !== 'off' && $this->visitor->isRequest) {
             $options['BIND'] = [$ip ?? throw new HoldfastException(

@@ -15,8 +15,6 @@ use InvalidArgumentException;
 /** The validated settings that README.md describes. */
 final class Settings
 {
-    public const DEFAULT_IDLE_SECONDS = 7200;
-
     public string $url = '/run/holdfast/holdfast.sock';
     /** Null for the unnamed namespace, which the setting spells `-`. */
     public ?string $namespace = null;
@@ -29,7 +27,7 @@ final class Settings
     /** In seconds. Null means that a request waits for a long time, and then continues without the lock. */
     public ?float $lockWait = null;
     public ?int $idle = null;
-    public int $absolute = 30 * 86400;
+    public ?int $absolute = null;
     public ?int $limit = null;
     public string $limitPolicy = 'evict';
     public string $bind = 'off';

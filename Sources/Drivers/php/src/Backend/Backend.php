@@ -59,7 +59,8 @@ interface Backend
      */
     public function regenerate(string $id, string $newId, array $options): bool;
 
-    public function setIdleTimeout(string $id, int $seconds, ?string $ip): void;
+    /** Both are in seconds. The absolute lifetime counts from now, and null leaves it unchanged. */
+    public function setTimeouts(string $id, int $idle, ?int $absolute, ?string $ip): void;
 
     public function destroy(string $id): void;
 

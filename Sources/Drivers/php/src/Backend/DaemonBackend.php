@@ -83,9 +83,10 @@ final class DaemonBackend implements Backend
         return is_array($reply) && $reply[0] === $newId;
     }
 
-    public function setIdleTimeout(#[\SensitiveParameter] string $id, int $seconds, ?string $ip): void
+    public function setTimeouts(#[\SensitiveParameter] string $id, int $idle, ?int $absolute, ?string $ip): void
     {
-        $this->connection->call(['SESSION.TOUCH', $id, 'IDLE', $seconds, ...self::address($ip)]);
+        $deadline = $absolute === null ? [] : ['ABSOLUTE', $absolute];
+        $this->connection->call(['SESSION.TOUCH', $id, 'IDLE', $idle, ...$deadline, ...self::address($ip)]);
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
@@ -240,7 +241,7 @@ final class DaemonBackend implements Backend
     /** @param list<mixed> $reply */
     private static function record(array $reply): Record
     {
-        return new Record($reply[0], $reply[1], $reply[2], isset($reply[5]));
+        return new Record($reply[0], $reply[1], $reply[2], isset($reply[5]), intdiv($reply[3], 1000));
     }
 
     /** The error has no age if an earlier release replaced the id. */

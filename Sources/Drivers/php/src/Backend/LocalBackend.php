@@ -46,7 +46,8 @@ final class LocalBackend implements Backend
             if ($extends) {
                 $this->sessions[$key] = ['seen' => self::now(), 'ip' => $ip ?? $session['ip']] + $session;
             }
-            return new Record($session['data'], $session['version'], $session['user'], $isMismatch);
+            $ttl = intdiv(self::expiry($this->sessions[$key]) - self::now(), 1000);
+            return new Record($session['data'], $session['version'], $session['user'], $isMismatch, $ttl);
         });
     }
 
@@ -110,11 +111,12 @@ final class LocalBackend implements Backend
         });
     }
 
-    public function setIdleTimeout(string $id, int $seconds, ?string $ip): void
+    public function setTimeouts(string $id, int $idle, ?int $absolute, ?string $ip): void
     {
-        $this->transact(function () use ($id, $seconds): void {
+        $options = ['IDLE' => [$idle]] + ($absolute === null ? [] : ['ABSOLUTE' => [$absolute]]);
+        $this->transact(function () use ($id, $options): void {
             if (isset($this->sessions[$key = self::key($id)])) {
-                $this->sessions[$key] = self::apply(['IDLE' => [$seconds]], $this->sessions[$key]);
+                $this->sessions[$key] = self::apply($options, $this->sessions[$key]);
             }
         });
     }

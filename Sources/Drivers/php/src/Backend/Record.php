@@ -15,6 +15,7 @@ final class Record
         public int $version,
         public ?string $user,
         public bool $isMismatch = false,
+        public ?int $ttlSeconds = null,
     ) {
     }
 }

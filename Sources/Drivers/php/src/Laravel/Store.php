@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast\Laravel;
 
 use Holdfast\CookieDefaults;
+use Holdfast\Lifetime;
 use Holdfast\LinkedLogins;
 use Holdfast\Session;
 use Holdfast\SharedCaches;
@@ -125,6 +126,8 @@ final class Store extends BaseStore
             if (config('session.lifetime') !== $this->configuredMinutes) {
                 $this->expireAfter(self::configuredSeconds());
             }
+            // Laravel sends the cookie with every response.
+            $session->followCookie();
             $session->saveWithLogins($this->handler->format->loginsOf($this->attributes), function (array $ids): void {
                 $ids === [] ? $this->forget(LinkedLogins::KEY) : $this->put(LinkedLogins::KEY, $ids);
                 parent::save();
@@ -289,7 +292,8 @@ final class Store extends BaseStore
 
     private function resetIdleTimeout(): void
     {
-        $this->session()->idle = $this->handler->settings->idle ?? self::configuredSeconds();
+        $seconds = self::configuredSeconds();
+        $this->session()->useLifetime(new Lifetime($this->handler->settings, $seconds, $seconds));
     }
 
     private static function configuredSeconds(): int

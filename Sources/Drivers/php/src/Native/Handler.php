@@ -10,6 +10,7 @@ use Closure;
 use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Lifetime;
 use Holdfast\PhpSerializer;
 use Holdfast\Session;
 use Holdfast\Settings;
@@ -235,6 +236,8 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $this->settings->label ??= new AppLabel('php', [], (string) ini_get('session.name'), $this->settings->url);
         $format = new NativeFormat($this->userKey, $isOpaque, $this->settings);
         $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
+        // The app can also change its lifetimes until the session starts.
+        $this->isNative && $this->session->useLifetime(Lifetime::ofPhp($this->settings));
         // Even a long-lived worker has to close PHP's session before its next request.
         $this->session->lock->isRenewed = $this->session->lock->isRenewed || $this->isNative;
         $this->session->lock->isReleasedByPhp = $this->isNative;
@@ -272,6 +275,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             $session->rotate($this->movedId = $id, $data);
         }
         if ($session->id() !== null || !in_array($data, ['', 'a:0:{}'], true)) {
+            $this->isNative && Cookie::carries($id) && $session->followCookie();
             $session->save($id, $data);
             $this->usedId = $id;
         } elseif ($this->isNative && headers_sent() && Cookie::carries($id)) {

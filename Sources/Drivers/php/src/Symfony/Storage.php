@@ -108,6 +108,7 @@ final class Storage implements SessionStorageInterface
         if ($lifetime > 0) {
             $this->expireAfter($lifetime);
         }
+        $this->session()->followCookie();
         return true;
     }
 

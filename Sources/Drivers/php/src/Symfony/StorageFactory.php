@@ -9,6 +9,7 @@ namespace Holdfast\Symfony;
 use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
 use Holdfast\IgnoredOptions;
+use Holdfast\Lifetime;
 use Holdfast\PhpSerializer;
 use Holdfast\Session;
 use Holdfast\Settings;
@@ -61,7 +62,6 @@ final class StorageFactory implements SessionStorageFactoryInterface
         bool $hasHandler = false,
     ): Settings {
         $settings = new Settings($values);
-        $settings->idle ??= (int) (($options['cookie_lifetime'] ?? 0) ?: $options['gc_maxlifetime'] ?? 0) ?: null;
         $settings->migratePrefix ??= 'sf_s';
         $settings->logger ??= $logger === null ? null : static fn (string $message) => $logger->error($message);
         $cookie = $options['name'] ?? session_name();
@@ -118,6 +118,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
     {
         $format = new SymfonyFormat($this->metadataKey);
         $session = new Session($this->backend, $this->settings, $format, $this->visitor());
+        $session->useLifetime(Lifetime::ofPhp($this->settings, $this->options));
         $session->isLookup = !$session->visitor->isRequest;
         $session->ignoresBinding = $session->isLookup && !$this->isServing;
         $choice = $this->requests->getMainRequest()?->attributes->get(self::LOCK_ATTRIBUTE);

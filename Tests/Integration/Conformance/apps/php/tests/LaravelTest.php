@@ -410,4 +410,24 @@ runTests([
             same([$status, 1], [$response->status, preg_match('/^(no-cache, )?private$/', $response->cacheControl)]);
         }
     },
+    'a session lasts as long as its sliding cookie, unless the app has set an absolute lifetime' => function (): void {
+        foreach ([[null, [399.0 * 24, 400.0]], [3600, [1.0, 0.0]]] as [$absolute, $expected]) {
+            $worker = worker(SECOND_GUARD + ['session.lifetime' => 399 * 1440, 'holdfast.absolute' => $absolute]);
+            $id = $worker(logIn($worker, $user = newName()), fn () => Auth::guard('admin')->loginUsingId($user))->id;
+            same($expected[0], timeLeft($id)[0]);
+            foreach ([$id, current(unserialize(command('SESSION.GET', $id)[0])[LinkedLogins::KEY])] as $aged) {
+                command('SESSION.TOUCH', $aged, 'ABSOLUTE', 3600);
+                $worker($id, fn () => null);
+                same($expected, timeLeft($aged));
+            }
+            same([1, null], [command('SESSION.LOGOUTALL', $user)[0], command('SESSION.GET', $id)]);
+        }
+    },
+    'a new lifetime applies to existing sessions' => function (): void {
+        $id = logIn(worker(), newName());
+        foreach ([8.0, 1.0] as $hours) {
+            worker(['session.lifetime' => 60 * $hours])($id, fn () => null);
+            same($hours, timeLeft($id)[0]);
+        }
+    },
 ]);

@@ -36,13 +36,4 @@ runTests([
         $response = $worker($id, fn () => null);
         same([503, null], [$response->status, $response->id]);
     },
-    'a changed session.gc_maxlifetime is logged' => function (): void {
-        $script = 'require $argv[1]; ob_start();'
-            . 'new Holdfast\PhpSessions(REQUIRED + ["url" => "memory://", "logger" => "printf"]);';
-        foreach ([1440 => false, 7200 => false, 3 => true] as $seconds => $isLogged) {
-            $options = ["-dsession.gc_maxlifetime=$seconds", '-dsys_temp_dir=' . getenv('APP_GATES')];
-            $arguments = [PHP_BINARY, ...$options, '-r', $script, __DIR__ . '/support.php'];
-            same($isLogged, str_contains(exec(implode(' ', array_map('escapeshellarg', $arguments))), 'maxlifetime'));
-        }
-    },
 ]);

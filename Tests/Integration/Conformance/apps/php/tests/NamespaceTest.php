@@ -140,6 +140,6 @@ runTests([
     'ignored options of plain PHP are logged' => function (): void {
         $settings = ['url' => 'memory://', 'guard' => 'web', 'logger' => [$log = new ArrayObject(), 'append']];
         PhpSessions::start(REQUIRED + $settings, ['gc_maxlifetime' => 60, 'save_path' => getenv('APP_GATES')]);
-        same(['guard', 'gc_maxlifetime', 'save_path'], quotedNames($log));
+        same(['guard', 'save_path'], quotedNames($log));
     },
 ]);

@@ -299,4 +299,29 @@ runTests([
             . 'header("Cache-Control: public, s-maxage=60"); $_SESSION["a"] = 1;');
         same(['503', 'no-store'], [found('^HTTP\S+ (\d+)', $response), found('^Cache-Control: (.*)', $response)]);
     },
+    "the app's lifetimes apply, also if it sets them after the driver's setup" => function (): void {
+        [$setUp, $long] = ['new PhpSessions($settings);', 'session_set_cookie_params(399 * 86400);'];
+        $cases = [
+            "$setUp session_start();" => [2.0, 30.0],
+            "$setUp ini_set('session.gc_maxlifetime', 8 * 3600); session_start();" => [8.0, 30.0],
+            "$setUp $long session_start();" => [399.0 * 24, 399.0],
+            "$long PhpSessions::start(\$settings, ['gc_maxlifetime' => 3600]);" => [1.0, 399.0],
+            "$long PhpSessions::start(\$settings + ['absolute' => 86400]);" => [24.0, 1.0],
+            'PhpSessions::start($settings)->expireAfter(399 * 86400);' => [399.0 * 24, 399.0],
+        ];
+        foreach ($cases as $code => $expected) {
+            $id = found('PHPSESSID=(\w+)', bare("$code \$_SESSION['user_id'] = '" . ($user = newName()) . "';"));
+            same([$code => $expected], [$code => timeLeft($id)]);
+            same([1, null], [command('SESSION.LOGOUTALL', $user)[0], command('SESSION.GET', $id)]);
+        }
+    },
+    'a longer lifetime or a renewed cookie moves the default deadline' => function (): void {
+        page($id = loggedIn(newName()), '$sessions->expireAfter(399 * 86400);');
+        same([399.0 * 24, 400.0], timeLeft($id));
+        foreach (['' => [1.0, 0.0], 'setcookie(session_name(), session_id());' => [2.0, 30.0]] as $code => $expected) {
+            command('SESSION.TOUCH', $id = loggedIn(newName()), 'ABSOLUTE', 3600);
+            page($id, $code);
+            same($expected, timeLeft($id));
+        }
+    },
 ]);

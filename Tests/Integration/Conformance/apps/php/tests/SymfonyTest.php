@@ -275,4 +275,16 @@ runTests([
             same([$bag => $expected], [$bag => (new SymfonyFormat())->overwrites($changed, $base, $changed)]);
         }
     },
+    "the framework's lifetimes apply" => function (): void {
+        $requests = new RequestStack();
+        $requests->push(Request::create('/'));
+        foreach ([399 * 24 => [], 1 => ['gc_maxlifetime' => 3600]] as $hours => $options) {
+            $options += ['cookie_lifetime' => 399 * 86400];
+            $settings = StorageFactory::settings([], $options, null);
+            $factory = new StorageFactory(backend(), $settings, $requests, $options, '_sf2_meta', 0);
+            ($session = new Session($factory->createStorage(null)))->set('a', 1);
+            $session->save();
+            same([(float) $hours, 399.0], timeLeft($session->getId()));
+        }
+    },
 ]);

@@ -92,6 +92,13 @@ function isLocked(string $id): bool
     return $token === null;
 }
 
+/** @return array{float, float} The session's TTL in hours, and the days until its absolute deadline. */
+function timeLeft(string $id): array
+{
+    $reply = command('SESSION.GET', $id, 'NOTOUCH', 'FULL');
+    return [round($reply[3] / 3600e3), round(($reply[7] / 1000 - time()) / 86400)];
+}
+
 /** Makes the replacement of this id appear to be ten seconds old. */
 function ageSupersededId(string $id): void
 {
