@@ -38,6 +38,7 @@ final class HoldfastSessionHandler implements
      * @param ?string $namespace The setting `namespace`, which is required.
      * @param DateTimeInterface|string|null $namespaceSince The setting `namespace_since`.
      * @param bool $cookieDefaults The setting `cookie_defaults`.
+     * @param string|false|null $userKey The setting `user_key`, which is required. False if you call `belongsTo()`.
      */
     public function __construct(
         #[\SensitiveParameter] string $socket = '/run/holdfast/holdfast.sock',
@@ -48,19 +49,24 @@ final class HoldfastSessionHandler implements
         ?string $namespace = null,
         DateTimeInterface|string|null $namespaceSince = null,
         bool $cookieDefaults = true,
+        string|false|null $userKey = null,
     ) {
         // Earlier releases passed the address to phpredis, which also accepts a host name.
         $url = preg_match('~^/|://~', $socket) ? preg_replace(['~^tcp:~', '~^tls:~'], ['redis:', 'rediss:'], $socket)
             : "redis://$socket";
         $settings = new Settings([
             'url' => $url, 'lock' => $isLocking, 'idle' => $idleSeconds,
-            'absolute' => $days === null ? null : $days * 86400,
+            'absolute' => $days === null ? null : $days * 86400, 'user_key' => $userKey,
             'namespace' => $namespace, 'namespace_since' => $namespaceSince,
         ]);
         // After a switch to the Laravel provider, a password change must still find these sessions.
         $settings->label = LaravelLabel::ofRunningApp($settings);
         $this->backend = Backends::open($settings);
-        $this->handler = new Handler($this->backend, $settings, null, $onUnknownID);
+        $key = $settings->requireUserKey();
+        if ($key !== null && $onUnknownID !== null) {
+            throw new InvalidArgumentException('With onUnknownID, pass false as userKey and call belongsTo().');
+        }
+        $this->handler = new Handler($this->backend, $settings, $key, $key !== null, $onUnknownID);
         if ($onUnknownID !== null) {
             RequestEnd::close($this->handler);
         } elseif (function_exists('session_status') && session_status() === PHP_SESSION_NONE && !headers_sent()) {

@@ -11,7 +11,8 @@ require __DIR__ . '/../../../Sources/Drivers/php/autoload.php';
 [, $store, $address, $locks] = $argv;
 $sessions = null;
 if ($store === 'holdfast') {
-    $sessions = new Holdfast\PhpSessions(['url' => $address, 'namespace' => 'shop', 'lock' => (bool) $locks]);
+    $settings = ['url' => $address, 'namespace' => 'shop', 'user_key' => 'user_id', 'lock' => (bool) $locks];
+    $sessions = new Holdfast\PhpSessions($settings);
 } else {
     ini_set('session.save_handler', 'redis');
     ini_set('session.save_path', "tcp://$address?persistent=1");

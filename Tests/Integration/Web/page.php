@@ -6,7 +6,7 @@ require __DIR__ . '/../../../Sources/Drivers/php/HoldfastSessionHandler.php';
 $socket = $_SERVER['WEB_SOCKET'];
 ini_set('session.use_strict_mode', '1');
 if (str_starts_with($_SERVER['DOCUMENT_URI'], '/own')) {
-    session_set_save_handler(new HoldfastSessionHandler($socket, namespace: '-'), true);
+    session_set_save_handler(new HoldfastSessionHandler($socket, namespace: '-', userKey: false), true);
 } else {
     ini_set('session.save_handler', 'redis');
     ini_set('session.save_path', "unix://$socket?database=1&timeout=2&read_timeout=25");

@@ -36,7 +36,7 @@ final class PhpSessions extends Sessions
         IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins', 'revoke_closed_accounts']);
         IgnoredOptions::ofStockStore($parsed, ['session.save_path' => str_contains(session_save_path(), '://')]);
         parent::__construct(Backends::open($parsed), $parsed);
-        $this->handler = new Handler($this->backend, $parsed, $parsed->userKey);
+        $this->handler = new Handler($this->backend, $parsed, $parsed->requireUserKey(), true);
         ini_set('session.use_strict_mode', '1');
         $parsed->cookieDefaults && Cookie::applyDefaults();
         ResponseGuard::isInstalled() || Cookie::keepPrivateWhenSent();
@@ -62,19 +62,13 @@ final class PhpSessions extends Sessions
     }
 
     /**
-     * Stores the user in `$_SESSION` under the `user_key` setting, and gives the session a new id.
+     * Gives the session to the user under a new id. If the setting `user_key` names a key, it stores the user there.
      *
      * @throws SessionLimitException if the login is rejected. The visitor is logged out then.
      */
     public function login(int|string $user): void
     {
-        $_SESSION[$this->settings->userKey] = $user;
-        try {
-            $this->handler->login((string) $user);
-        } catch (\Throwable $error) {
-            unset($_SESSION[$this->settings->userKey]);
-            throw $error;
-        }
+        $this->handler->login($user);
     }
 
     /** Revokes the session and deletes its cookies. Later writes to `$_SESSION` start an anonymous session. */

@@ -41,7 +41,8 @@ final class Settings
     public ?Fallback $fallback = null;
     /** A Unix time in seconds. */
     public ?int $since = null;
-    public string $userKey = 'user_id';
+    /** False if the app has no logins or calls `login()`, and null if it has not said. */
+    public string|false|null $userKey = null;
     /** @var ?list<string> */
     public ?array $guestIds = null;
     public bool $revokeClosedAccounts = true;
@@ -87,6 +88,16 @@ final class Settings
                 . 'the sessions of one existing app that had no name.'
             );
         }
+    }
+
+    /** @internal Plain PHP does not report logins. Returns null if no session key names the user. */
+    public function requireUserKey(): ?string
+    {
+        return $this->userKey === false ? null : $this->userKey ?? throw new InvalidArgumentException(
+            'The Holdfast setting "user_key" is required, so that a login gets a new session id and can be revoked. '
+            . 'Set it to the key of $_SESSION that holds the user, such as "user_id", or to false if the app has no '
+            . 'logins or calls login().'
+        );
     }
 
     /** @internal The first argument of `SESSION.IN`, or null for the unnamed namespace. */
@@ -151,8 +162,9 @@ final class Settings
         );
         $choice = fn (string ...$choices): ?string => in_array($value, $choices, true) ? $value : null;
         [$parsed, $expected] = match ($name) {
-            'url', 'password', 'migrate_prefix', 'user_key', 'client_ip', 'guard'
+            'url', 'password', 'migrate_prefix', 'client_ip', 'guard'
                 => [is_string($value) ? $value : null, 'a string'],
+            'user_key' => [$value === false || is_string($value) && $value !== '' ? $value : null, 'a key or false'],
             'namespace' => [
                 is_string($value) && preg_match('/^(-|[A-Za-z0-9][A-Za-z0-9._-]{0,63})$/D', $value) ? $value : null,
                 '"-", or a string of up to 64 letters, digits, ".", "_" and "-" that starts with a letter or digit',

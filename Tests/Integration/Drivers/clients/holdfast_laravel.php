@@ -23,7 +23,7 @@ function worker(string $socket): SessionManager
     $app->instance('config', new Repository(['session' => $settings]));
     $manager = new SessionManager($app);
     $renew = fn () => $manager->driver()->setId(null);
-    $manager->extend('holdfast', fn () => new HoldfastSessionHandler($socket, onUnknownID: $renew, namespace: '-'));
+    $manager->extend('holdfast', fn () => new HoldfastSessionHandler($socket, onUnknownID: $renew, namespace: '-', userKey: false));
     return $manager;
 }
 

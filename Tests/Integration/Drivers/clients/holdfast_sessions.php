@@ -16,7 +16,7 @@ foreach (['use_strict_mode' => '1', 'use_cookies' => '0', 'use_only_cookies' => 
 // stands between PHP and the handler.
 function page(string $socket, ?string $id, callable $work, ?string $proxy = null): array
 {
-    $handler = new HoldfastSessionHandler($socket, namespace: '-');
+    $handler = new HoldfastSessionHandler($socket, namespace: '-', userKey: false);
     session_set_save_handler($proxy === null ? $handler : new $proxy($handler), false);
     session_id($id ?? '');
     session_start();
@@ -85,7 +85,7 @@ function session(string $socket, string $name): void
         check('nobody\'s after Symfony\'s logout', page($socket, $last, fn ($handler) => $handler->devices("$user-leaving"))[1], []);
     }
     // Else PHP would give the visitor another id: nobody is logged out by an outage.
-    $handler = new HoldfastSessionHandler('/nowhere.sock', namespace: '-');
+    $handler = new HoldfastSessionHandler('/nowhere.sock', namespace: '-', userKey: false);
     check('an id in an outage', $handler->validateId($last), true);
     try {
         check('a page in an outage', $handler->read($last), 'an error');

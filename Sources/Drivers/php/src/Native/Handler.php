@@ -55,18 +55,22 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private bool $isAnnouncing = false;
     private bool $hasNewLifetime = false;
 
-    /** @param ?string $userKey The session key that names the user. Without it, the app calls setOwner(). */
+    /**
+     * @param ?string $userKey The session key that names the user. Without it, the app calls login() or setOwner().
+     * @param bool $choosesIds False if a framework may replace the ids that this handler generates.
+     */
     public function __construct(
         private Backend $backend,
         private Settings $settings,
         private ?string $userKey,
+        private bool $choosesIds,
         private ?Closure $onUnknownId = null,
     ) {
     }
 
     public function open(string $path, string $name): bool
     {
-        if ($this->userKey !== null && !filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL)) {
+        if ($this->choosesIds && !filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL)) {
             // PHP would store a login under an id that the browser chose.
             throw new \LogicException('Holdfast needs session.use_strict_mode. Remove the setting that disables it.');
         }
@@ -155,7 +159,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         }
         if (Caller::isRotating()) {
             $session->rotate($this->movedId = Session::generateId());
-            $this->announceNext($this->userKey === null ? null : $session->id());
+            $this->announceNext($this->choosesIds ? $session->id() : null);
         } elseif ($id === $this->phpId || $id === $session->id()) {
             $this->endSession();
             $this->knownUser = $this->owner = $this->storedId = $this->replacement = null;
@@ -185,14 +189,24 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     }
 
     /** Gives the session to the user, and makes PHP adopt the new id. The next write stores `$_SESSION`. */
-    public function login(string $user): void
+    public function login(int|string $user): void
     {
-        self::requireHeaders();
-        if (session_status() !== PHP_SESSION_ACTIVE) {
-            throw new \LogicException('Cannot log in without an active session. Call session_start() first.');
+        try {
+            self::requireHeaders();
+            if (session_status() !== PHP_SESSION_ACTIVE) {
+                throw new \LogicException('Cannot log in without an active session. Call session_start() first.');
+            }
+            $this->session()->login((string) $user, $this->movedId = Session::generateId());
+        } catch (\Throwable $error) {
+            if ($this->userKey !== null) {
+                unset($_SESSION[$this->userKey]);
+            }
+            throw $error;
         }
-        $this->session()->login($user, $this->movedId = Session::generateId());
-        $this->knownUser = $this->owner = $user;
+        if ($this->userKey !== null) {
+            $_SESSION[$this->userKey] = $user;
+        }
+        $this->knownUser = $this->owner = (string) $user;
         $this->announceNext($this->session->id());
         $this->isAnnouncing = true;
         try {
@@ -263,7 +277,11 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     {
         [$session, $this->phpId, $this->createdId] = [$this->session(), $id, null];
         $owner = $this->userKey === null ? $this->owner : $this->userOf($_SESSION, $this->knownUser);
-        if ($owner !== $this->knownUser && ($id !== $this->usedId || $this->userKey !== null)) {
+        if ($this->userKey === null && $this->choosesIds && $_SESSION === [] && !self::isEmpty($session->data())) {
+            // Whichever key held the login is gone.
+            $owner = $this->owner = null;
+        }
+        if ($owner !== $this->knownUser && ($id !== $this->usedId || $this->choosesIds)) {
             if ($id === $this->usedId) {
                 $owner === null || self::requireHeaders();
                 $this->replacement = [$id, $id = Session::generateId(), self::requestTime()];
@@ -274,7 +292,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         if ($session->id() !== null && $session->id() !== $id) {
             $session->rotate($this->movedId = $id, $data);
         }
-        if ($session->id() !== null || !in_array($data, ['', 'a:0:{}'], true)) {
+        if ($session->id() !== null || !self::isEmpty($data)) {
             $this->isNative && Cookie::carries($id) && $session->followCookie();
             $session->save($id, $data);
             $this->usedId = $id;
@@ -324,6 +342,11 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private function userOf(array $values, ?string $owner): ?string
     {
         return (new NativeFormat($this->userKey, false, $this->settings))->userOf($values, $owner);
+    }
+
+    private static function isEmpty(string $data): bool
+    {
+        return in_array($data, ['', 'a:0:{}'], true);
     }
 
     private static function requestTime(): mixed

@@ -22,7 +22,8 @@ if (getenv('APP_LEGACY')) {
         '/patient' => [['lock_wait' => 20], []],
         default => [[], []],
     };
-    $sessions = PhpSessions::start($own + holdfastSettings() + ['migrate_database' => 2], $options);
+    $own += ['user_key' => 'user_id', 'migrate_database' => 2];
+    $sessions = PhpSessions::start($own + holdfastSettings(), $options);
 }
 
 try {

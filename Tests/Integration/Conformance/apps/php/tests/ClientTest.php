@@ -153,7 +153,8 @@ runTests([
     'the entry file loads through a symbolic link, without Composer or extensions' => function (): void {
         $link = getenv('APP_GATES') . '/link.php';
         symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/HoldfastSessionHandler.php', $link);
-        $code = 'require $argv[1]; $handler = new HoldfastSessionHandler($argv[2], namespace: "-");'
+        $code = 'require $argv[1];'
+            . '$handler = new HoldfastSessionHandler($argv[2], namespace: "-", userKey: false);'
             . 'echo $handler->logOutEverywhere("nobody");';
         $command = [PHP_BINARY, '-n', '-r', $code, $link, getenv('APP_URL')];
         same('0', shell_exec(implode(' ', array_map('escapeshellarg', $command))));

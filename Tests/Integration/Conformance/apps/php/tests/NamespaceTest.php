@@ -90,8 +90,9 @@ runTests([
     },
     'HoldfastSessionHandler takes a name and a time' => function (): void {
         $id = command('SESSION.CREATE', 'a|i:1;')[0];
-        $read = fn (?DateTime $since): string
-            => (new HoldfastSessionHandler(getenv('APP_URL'), namespace: 'shop', namespaceSince: $since))->read($id);
+        $read = fn (?DateTime $since): string => (
+            new HoldfastSessionHandler(getenv('APP_URL'), namespace: 'shop', namespaceSince: $since, userKey: false)
+        )->read($id);
         same(['', 'a|i:1;'], [$read(null), $read(new DateTime('+1 day'))]);
     },
     'a daemon without namespaces is an error that does not quote the id' => function (): void {

@@ -324,4 +324,34 @@ runTests([
             same($expected, timeLeft($id));
         }
     },
+    'the app must say how it logs in' => function (): void {
+        $starts = [
+            fn () => new Holdfast\PhpSessions(['url' => 'memory://', 'namespace' => 'shop']),
+            fn () => new HoldfastSessionHandler('memory://', namespace: 'shop'),
+        ];
+        foreach ($starts as $start) {
+            same(1, preg_match('/"user_key".*\$_SESSION.*false/', thrown(InvalidArgumentException::class, $start)));
+        }
+    },
+    'HoldfastSessionHandler treats an assignment to its userKey as a login' => function (): void {
+        [$old, $user] = [page(null, '$_SESSION["a"] = 1;')->id, newName()];
+        $code = 'session_set_save_handler(new HoldfastSessionHandler($settings["url"], namespace: "-", userKey: "u"));'
+            . "session_start(); \$_SESSION['u'] = '$user';";
+        $id = found('PHPSESSID=(\w+)', bare($code, "Cookie: PHPSESSID=$old"));
+        same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $id)[2]]);
+    },
+    'with user_key false, only login() logs in, and clearing the session logs out' => function (): void {
+        $visit = fn (string $id, string $code): string => found('PHPSESSID=(\w+)', bare(
+            "\$sessions = PhpSessions::start(['user_key' => false] + \$settings); $code",
+            "Cookie: PHPSESSID=$id"
+        )) ?? $id;
+        [$old, $user] = [$visit('none', '$_SESSION["user_id"] = 7;'), newName()];
+        same(null, command('SESSION.GET', $old)[2]);
+        $id = $visit($old, "\$sessions->login('$user'); \$_SESSION = ['account' => 1];");
+        $id = $visit($id, 'session_regenerate_id();');
+        [$data, , $owner] = command('SESSION.GET', $id);
+        same([null, 'account|i:1;', $user], [command('SESSION.GET', $old), $data, $owner]);
+        $visit($id, '$_SESSION = [];');
+        same(null, command('SESSION.GET', $id));
+    },
 ]);

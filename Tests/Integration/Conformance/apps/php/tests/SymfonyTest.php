@@ -67,7 +67,7 @@ function publicPage(array $settings, array $server = []): Response
 /** Runs the body with Symfony's native storage and HoldfastSessionHandler, as earlier releases did. */
 function former(?string $id, Closure $body): string
 {
-    $handler = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-');
+    $handler = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-', userKey: false);
     $session = new Session(new NativeSessionStorage(['use_cookies' => 0], $handler));
     session_id($id ?? '');
     $session->start();

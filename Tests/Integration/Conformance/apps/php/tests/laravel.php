@@ -71,6 +71,7 @@ function registerFormerHandler(Container $app): void
         getenv('APP_URL'),
         onUnknownID: fn () => $app['session']->setId(null),
         namespace: '-',
+        userKey: false,
     ));
     $owner = fn (?string $user) => $app['session']->getHandler()->belongsTo($user);
     $app['events']->listen(

@@ -12,7 +12,8 @@ if (isset($_GET['bare'])) {
     // The code starts the session itself.
     $settings = REQUIRED + ['url' => getenv('APP_URL')];
 } elseif (isset($_GET['former'])) {
-    session_set_save_handler($sessions = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-'), true);
+    $sessions = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-', userKey: false);
+    session_set_save_handler($sessions, true);
     session_start();
 } else {
     $sessions = Holdfast\PhpSessions::start(REQUIRED + [

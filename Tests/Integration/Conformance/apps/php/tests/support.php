@@ -18,7 +18,7 @@ require_once getenv('APP_DIRECTORY') . '/vendor/autoload.php';
 
 const TIMES = ['IDLE' => [600], 'ABSOLUTE' => [600]];
 /** The settings that plain PHP requires. */
-const REQUIRED = ['namespace' => '-'];
+const REQUIRED = ['namespace' => '-', 'user_key' => 'user_id'];
 
 // phpcs:ignore PSR1.Classes.ClassDeclaration.MissingNamespace
 final class UserId

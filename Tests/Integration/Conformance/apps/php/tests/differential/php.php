@@ -23,7 +23,8 @@ function lookUp(string $id): array
 ini_set('session.serialize_handler', QUERY['seed'] % 2 ? 'php' : 'php_serialize');
 // The driver's default attributes, which session_get_cookie_params() reports.
 session_set_cookie_params(['httponly' => true, 'samesite' => 'Lax']);
-$settings = ['url' => getenv('APP_URL')] + (QUERY['driver'] === 'previous' ? [] : ['namespace' => '-']);
+$settings = ['url' => getenv('APP_URL'), 'user_key' => 'user_id'];
+$settings += QUERY['driver'] === 'previous' ? [] : ['namespace' => '-'];
 $sessions = QUERY['driver'] === 'stock' ? null : Holdfast\PhpSessions::start($settings);
 $sessions ?? session_start(['save_path' => getenv('APP_GATES'), 'use_strict_mode' => 1]);
 
