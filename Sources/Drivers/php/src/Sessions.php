@@ -7,6 +7,7 @@ declare(strict_types=1);
 namespace Holdfast;
 
 use Holdfast\Backend\Backend;
+use Holdfast\Exception\RememberMeException;
 use Holdfast\Exception\UnavailableException;
 use InvalidArgumentException;
 
@@ -14,7 +15,8 @@ use InvalidArgumentException;
  * Device lists, revocation and failed logins. Laravel and Symfony inject it; plain PHP has `PhpSessions::start()`.
  *
  * A user is an id or the framework's user object. Methods that talk to the daemon throw
- * `Holdfast\Exception\UnavailableException` during an outage.
+ * `Holdfast\Exception\UnavailableException` during an outage. A revocation ends the sessions and then throws
+ * `RememberMeException` if the app has remember-me cookies without a hook that invalidates them.
  */
 abstract class Sessions
 {
@@ -60,7 +62,9 @@ abstract class Sessions
         }
         $this->revocationState = null;
         $this->invalidateRememberTokens($user);
-        return $this->backend->kill($user, $handle, $this->revocationState);
+        $existed = $this->backend->kill($user, $handle, $this->revocationState);
+        $this->requireHook();
+        return $existed;
     }
 
     /** Revokes a user's sessions except the current one, and returns their number. The default is the current user. */
@@ -90,6 +94,10 @@ abstract class Sessions
     public function revokeAutomatically(string $user, bool $userExists = true): void
     {
         $this->beginLogout($user, $userExists);
+        if ($userExists && ($hook = $this->missingHook()) !== null) {
+            // An exception would fail the app's own request, such as a password change.
+            $this->settings->log(self::rememberMeAdvice($hook));
+        }
         $states = [];
         if (($own = $this->ownHandles($user)) !== null) {
             (new AppLogouts($this->backend, $this->settings))->record($user, $states['marker']);
@@ -173,15 +181,27 @@ abstract class Sessions
     /** Runs before sessions are revoked, so that no remember-me cookie can replace them. */
     protected function invalidateRememberTokens(string $user): void
     {
-        if ($this->settings->onRevoke === null && $this->settings->rememberCookies !== []) {
-            $this->warnAboutRememberMe('the setting "on_revoke"');
-        }
         $this->settings->onRevoke?->__invoke($user);
     }
 
-    protected function warnAboutRememberMe(string $hook): void
+    /** Names the hook that the app's remember-me cookies need, or returns null if none is missing. */
+    protected function missingHook(): ?string
     {
-        $this->settings->log("a remember-me cookie can log a revoked device in again. Invalidate its token in $hook.");
+        $isMissing = $this->settings->onRevoke === null && $this->settings->rememberCookies !== [];
+        return $isMissing ? 'the setting "on_revoke"' : null;
+    }
+
+    private function requireHook(): void
+    {
+        if (($hook = $this->missingHook()) !== null) {
+            $this->revocationState = null;
+            throw new RememberMeException('The sessions were revoked, but ' . self::rememberMeAdvice($hook));
+        }
+    }
+
+    private static function rememberMeAdvice(string $hook): string
+    {
+        return "a remember-me cookie can log a revoked device in again. Invalidate its token in $hook.";
     }
 
     /** @return ?list<string> Null unless the user is known to have a session of another app. */
@@ -200,7 +220,9 @@ abstract class Sessions
     private function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int
     {
         $this->beginLogout($user);
-        return $this->backend->logoutAll($user, $exceptId, $this->revocationState);
+        $count = $this->backend->logoutAll($user, $exceptId, $this->revocationState);
+        $this->requireHook();
+        return $count;
     }
 
     private function beginLogout(string $user, bool $userExists = true): void

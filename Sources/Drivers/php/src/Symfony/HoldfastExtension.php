@@ -21,6 +21,9 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
 {
     private const STORAGE_FACTORY = 'holdfast.storage_factory';
     private const OPTIONS = '%session.storage.options%';
+    /** The second form is that of Symfony 5.4 without the authenticator manager. */
+    private const REMEMBER_ME_SERVICES
+        = '/^security\.(authenticator\.remember_me|authentication\.listener\.rememberme)\./';
 
     public function load(array $configs, ContainerBuilder $container): void
     {
@@ -54,7 +57,7 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
 
     public function process(ContainerBuilder $container): void
     {
-        $rememberMe = preg_grep('/^security\.authenticator\.remember_me\./', array_keys($container->getDefinitions()));
+        $rememberMe = preg_grep(self::REMEMBER_ME_SERVICES, array_keys($container->getDefinitions()));
         $container->getDefinition(Sessions::class)->addArgument($rememberMe !== []);
         $alias = 'session.storage.factory';
         if ($container->hasAlias($alias) && (string) $container->getAlias($alias) === self::STORAGE_FACTORY) {

@@ -57,10 +57,15 @@ final class SymfonySessions extends Sessions
 
     protected function invalidateRememberTokens(string $user): void
     {
-        $hasCookies = $this->hasRememberMe || $this->settings->rememberCookies !== [];
-        if ($hasCookies && !$this->events->hasListeners(RevokingSessions::class)) {
-            $this->warnAboutRememberMe('a listener for ' . RevokingSessions::class);
-        }
         $this->events->dispatch(new RevokingSessions($user));
+    }
+
+    /** Symfony's token providers cannot find a user's tokens, and its signed cookies depend on the app's user. */
+    protected function missingHook(): ?string
+    {
+        $hasCookies = $this->hasRememberMe || $this->settings->rememberCookies !== [];
+        return $hasCookies && !$this->events->hasListeners(RevokingSessions::class)
+            ? 'a listener for ' . RevokingSessions::class
+            : null;
     }
 }

@@ -251,10 +251,14 @@ runTests([
         $response = ($worker = worker())(null, fn ($session) => [$session->put('a', 1), throw new Exception()]);
         same([500, 1], [$response->status, $worker($response->id, fn ($session) => $session->get('a'))->result]);
     },
-    'a revocation warns about further remember-me cookies without a hook' => function (): void {
+    'without a hook for further remember-me cookies, only a revocation by the app fails' => function (): void {
         $log = new ArrayObject();
         $worker = worker(['holdfast.remember_cookies' => ['extra'], 'holdfast.logger' => [$log, 'append']]);
-        $worker(null, fn () => app(Sessions::class)->logoutEverywhere(newName()));
+        foreach (['logoutEverywhere' => 500, 'revokeAutomatically' => 200] as $method => $status) {
+            $id = logIn($worker, $user = newName());
+            $response = $worker(null, fn () => app(Sessions::class)->$method($user));
+            same([$status, null], [$response->status, command('SESSION.GET', $id)]);
+        }
         same(1, count(preg_grep('/on_revoke/', (array) $log)));
     },
     'a lookup does not extend a session' => function (): void {

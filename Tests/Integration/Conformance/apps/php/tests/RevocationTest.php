@@ -4,6 +4,7 @@
 
 declare(strict_types=1);
 
+use Holdfast\Exception\RememberMeException;
 use Holdfast\PhpSessions;
 use Holdfast\RevocationEvent;
 
@@ -83,6 +84,16 @@ runTests([
                 $sessions = new PhpSessions(REQUIRED + ['url' => $path]);
                 same([$index === 0 ?: 1, 'pending'], [$helper($sessions), $sessions->revocationState()]);
             });
+        }
+    },
+    'with remember-me cookies but no hook, each helper ends the session and then fails' => function (): void {
+        $sessions = new PhpSessions(REQUIRED + ['url' => getenv('APP_URL'), 'remember_cookies' => ['remember']]);
+        foreach (['revoke', 'logoutOthers', 'logoutEverywhere'] as $helper) {
+            [$id, , , $handle] = command('SESSION.CREATE', 'a|i:1;', 'USER', $user = newName());
+            $arguments = $helper === 'revoke' ? [$handle, $user] : [$user];
+            $message = thrown(RememberMeException::class, fn () => $sessions->$helper(...$arguments));
+            same([true, null], [str_contains($message, '"on_revoke"'), $sessions->revocationState()]);
+            same(null, command('SESSION.GET', $id));
         }
     },
 ]);

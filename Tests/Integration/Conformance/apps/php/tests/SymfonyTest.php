@@ -4,6 +4,7 @@
 
 declare(strict_types=1);
 
+use Holdfast\Exception\RememberMeException;
 use Holdfast\Settings;
 use Holdfast\Symfony\HoldfastExtension;
 use Holdfast\Symfony\KernelListener;
@@ -208,13 +209,16 @@ runTests([
         $slow->save($id, $bag(['slow' => 1]));
         same($bag(['quick' => 1, 'slow' => 1]), command('SESSION.GET', $id)[0]);
     },
-    'a revocation accepts a user object, and warns about remember-me without a listener' => function (): void {
-        steps(null, ['login', $user = newName()]);
-        $log = new ArrayObject();
-        $settings = new Settings(['logger' => [$log, 'append']]);
-        $sessions = new SymfonySessions(backend(), $settings, new RequestStack(), new EventDispatcher(), true);
-        same(1, $sessions->logoutEverywhere(new SymfonyApp\User($user)));
-        same(1, count(preg_grep('/RevokingSessions/', (array) $log)));
+    'a revocation accepts a user object, and fails with remember-me but no listener' => function (): void {
+        $id = steps(null, ['login', $user = newName()])->id;
+        $sessions = new SymfonySessions(backend(), new Settings(), new RequestStack(), new EventDispatcher(), true);
+        $message = thrown(RememberMeException::class, fn () => $sessions->logoutEverywhere(new SymfonyApp\User($user)));
+        same([true, null], [str_contains($message, 'RevokingSessions'), command('SESSION.GET', $id)]);
+    },
+    "the bundle finds the firewall's remember_me" => function (): void {
+        ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
+        $sessions = (fn () => $this->sessions)->call($kernel->getContainer()->get(SymfonyApp\Controller::class));
+        same(true, (fn () => $this->hasRememberMe)->call($sessions));
     },
     'a job reads a bound session, but a terminate listener does not' => function (): void {
         $id = command('SESSION.CREATE', '_sf2_attributes|' . serialize(['a' => 1]), 'BIND', '192.0.2.1')[0];
