@@ -39,8 +39,9 @@ final class PhpSessions extends Sessions
         $this->handler = new Handler($this->backend, $parsed, $parsed->requireUserKey(), true);
         ini_set('session.use_strict_mode', '1');
         $parsed->cookieDefaults && Cookie::applyDefaults();
-        ResponseGuard::isInstalled() || Cookie::keepPrivateWhenSent();
-        session_set_save_handler($this->handler, true);
+        ResponseGuard::protectEnd($parsed);
+        // PHP's own shutdown function would save the session before the destructors have run.
+        session_set_save_handler($this->handler, false);
     }
 
     /**
@@ -52,7 +53,6 @@ final class PhpSessions extends Sessions
      */
     public static function start(#[\SensitiveParameter] array $settings = [], array $options = []): self
     {
-        // The guard's shutdown function must save the session before PHP's own does.
         ResponseGuard::install(new Settings($settings));
         $sessions = new self($settings);
         IgnoredOptions::among($sessions->settings, $options, self::IGNORED_START_OPTIONS);

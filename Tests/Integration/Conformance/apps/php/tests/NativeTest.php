@@ -354,4 +354,38 @@ runTests([
         $visit($id, '$_SESSION = [];');
         same(null, command('SESSION.GET', $id));
     },
+    'a write at the end of the script is stored, or fails the request' => function (): void {
+        $starts = [
+            'PhpSessions::start($settings);', 'PhpSessions::start($settings); ob_end_flush();',
+            'PhpSessions::start($settings); register_shutdown_function(fn () => exit);',
+            'new PhpSessions($settings); session_start();',
+        ];
+        $destructor = '$cart = new class { function __destruct() { $_SESSION["a"] = %s; } };';
+        // PHP destroys an object with several references after all the others.
+        foreach ($starts as $start) {
+            foreach ([$destructor, "$destructor \$alias = \$cart;"] as $code) {
+                $id = found('PHPSESSID=(\w+)', bare($start . sprintf($code, 1)));
+                same([$start => 'a|i:1;'], [$start => $id === null ? null : command('SESSION.GET', $id)[0]]);
+                same('500', found('^HTTP\S+ (\d+)', bare($start . sprintf($code, 'oversized()'))));
+            }
+        }
+        $id = page(null, 'ob_start(fn (string $output) => $_SESSION["a"] = $output); echo "page";')->id;
+        same('a|s:4:"page";', command('SESSION.GET', $id)[0]);
+    },
+    'a fatal error saves and unlocks the session' => function (): void {
+        $errors = ['trigger_error("fatal", E_USER_ERROR);', 'ini_set("memory_limit", "8M"); str_repeat("x", 1 << 24);'];
+        foreach ($errors as $error) {
+            same(500, page($id = page(null, '$_SESSION["a"] = 1;')->id, "\$_SESSION['a'] = 2; $error")->status);
+            same(['a|i:2;', false], [command('SESSION.GET', $id)[0], isLocked($id)]);
+        }
+    },
+    'a save that no replica confirms replaces the page with 503 and keeps the cookie' => function (): void {
+        $id = loggedIn(newName());
+        withServer(unconfirmed('SESSION.SET'), function (string $path) use ($id): void {
+            $code = "PhpSessions::start(['url' => '$path'] + \$settings); \$_SESSION['a'] = 1; echo 'saved';";
+            $response = bare($code, "Cookie: PHPSESSID=$id");
+            same(['503', '1'], [found('^HTTP\S+ (\d+)', $response), found('^Retry-After: (.*)', $response)]);
+            same(null, found('(saved|Set-Cookie)', $response));
+        });
+    },
 ]);
