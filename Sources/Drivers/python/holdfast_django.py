@@ -21,8 +21,8 @@ if importlib.util.find_spec("holdfast_sessions") is None:
 from django.contrib import auth
 
 from holdfast_sessions import (
-    Device, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError, django_accounts,
-    django_checks, django_connection, django_helpers,
+    Device, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError,
+    django_accounts, django_checks, django_connection, django_helpers,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.data import MISSING
@@ -41,7 +41,7 @@ from holdfast_sessions.session_writer import MERGES_MAX
 
 __all__ = [
     "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "ASGIMiddleware", "Device",
-    "Revocation", "RevocationEvent", "SessionBusyError", "SessionConflictError", "SessionLimitError",
+    "RememberMeError", "Revocation", "RevocationEvent", "SessionBusyError", "SessionConflictError", "SessionLimitError",
     "SessionMiddleware", "SessionStore", "acount_failed_login", "adevices", "aend", "alog_out_everywhere",
     "alogin_failed", "alogout_everywhere", "alogout_others", "arevoke", "cached_database_sessions", "call",
     "count_failed_login", "database_sessions", "devices", "end", "log_out_everywhere", "login_failed",

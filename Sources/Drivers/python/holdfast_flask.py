@@ -10,6 +10,7 @@ README lists the `HOLDFAST_*` settings.
 """
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import dataclasses
 import importlib.util
@@ -28,8 +29,9 @@ import flask
 from flask.json.tag import TaggedJSONSerializer
 
 from holdfast_sessions import (
-    Device, FallbackSession, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError,
-    flask_fallback, flask_guest_cookie, flask_login_support, flask_users, namespaces, users,
+    Device, FallbackSession, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
+    SessionLimitError, flask_fallback, flask_guest_cookie, flask_login_support, flask_users, namespaces, remember_me,
+    users,
 )
 from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
@@ -48,9 +50,9 @@ from holdfast_sessions.session_writer import MERGES_MAX
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast", "Revocation",
-    "RevocationEvent", "Session", "SessionBusyError", "SessionConflictError", "SessionLimitError", "cookie_sessions",
-    "session_lock", "session_lock_exempt",
+    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast",
+    "RememberMeError", "Revocation", "RevocationEvent", "Session", "SessionBusyError", "SessionConflictError",
+    "SessionLimitError", "cookie_sessions", "session_lock", "session_lock_exempt",
 ]
 
 
@@ -75,7 +77,7 @@ class Holdfast(SavingInterface):
             user_key = config.get("HOLDFAST_USER_KEY")
         migrates = overrides.pop("migrate", config.get("HOLDFAST_MIGRATE"))
         options = Options.from_settings(config.get, overrides)
-        # The app may set up Flask-Login after this call, so `open_session` completes the check.
+        # The app may set up Flask-Login after this call, so `_check_logins` completes the check.
         if user_key is not None or not flask_login_support.is_installed():
             require_user_key(user_key)
 
@@ -92,11 +94,12 @@ class Holdfast(SavingInterface):
             lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds,
             user_key or flask_login_support.USER_KEY, flask_login_support.USER_KEY, options.guest_ids)
         self._latest = Configuration(options, client, data_format, previous_store(app) if migrates else None,
-                                     lambda: labels()[0], has_user_key=user_key is not None)
+                                     lambda: labels()[0], has_user_key=user_key is not None, app=weakref.ref(app))
         self._configurations[app] = self._latest
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):
             app.register_error_handler(error, handle_error)
+        app.before_request_funcs.setdefault(None, []).insert(0, self._check_logins)
         # In debug mode, an exception skips save_session.
         app.teardown_request(finish_request)
         flask_login_support.connect(app, self._on_flask_login, self._on_flask_logout)
@@ -149,8 +152,24 @@ class Holdfast(SavingInterface):
         return [device for name in names for device in self._configuration.client.run(users.devices(name, handle))]
 
     def revoke(self, user: object, handle: str) -> Revocation:
-        """Revokes one of the user's sessions by its handle."""
-        return users.combine(self._configuration.client.run(users.revoke(name, handle)) for name in self._ids(user))
+        """Revokes one of the user's sessions by its handle.
+
+        Flask-Login's devices share one token, so revoking a remembered one revokes all except the current one.
+        """
+        with self._app_context():
+            names, run = self._ids(user), self._configuration.client.run
+            if not self._has_remember_me and not self._configuration.options.invalidate_remember_tokens:
+                return users.combine(run(users.revoke(name, handle)) for name in names)
+            marks = {run(remember_me.is_remembered(name, handle)) for name in names}
+            if True in marks and self._can_invalidate_tokens:
+                revocation = self._forget_device(user, names, handle)
+                return users.combine([revocation, *(run(users.revoke(name, handle)) for name in names)])
+            revocation = users.combine(run(users.revoke(name, handle)) for name in names)
+            if not revocation or False in marks:
+                return revocation
+            if self._can_invalidate_tokens:
+                return users.combine([revocation, self._forget_device(user, names, handle)])
+            return remember_me.report(revocation, tokens_remain=True)
 
     def logout_others(self) -> Revocation:
         """Revokes all sessions of the current user except the current one."""
@@ -163,6 +182,10 @@ class Holdfast(SavingInterface):
 
     def logout_everywhere(self, user: object, but_here: bool = False) -> Revocation:
         """Revokes all of the user's sessions, except the current one if `but_here`."""
+        with self._app_context():
+            return self._logout_everywhere(user, but_here)
+
+    def _logout_everywhere(self, user: object, but_here: bool) -> Revocation:
         names, kept_id, kept_user = self._ids(user), None, None
         if not names:
             return Revocation()
@@ -171,11 +194,12 @@ class Holdfast(SavingInterface):
             state.verified_data()
             state.run(state.lifecycle.settle())
             kept_id = state.lifecycle.id
-        options = self._configuration.options
-        users.invalidate_remember_tokens(options, user)
-        if options.invalidate_remember_tokens and kept_user is not None:
-            flask_login_support.renew_token(kept_user, current_state().data())
-        return users.combine(self._configuration.client.run(users.revoke_all(name, kept_id)) for name in names)
+        if self._can_invalidate_tokens:
+            self._invalidate_tokens(user, names)
+            if kept_user is not None:
+                flask_login_support.renew_token(kept_user, current_state().data())
+        revocation = users.combine(self._configuration.client.run(users.revoke_all(name, kept_id)) for name in names)
+        return remember_me.report(revocation, self._has_remember_me and not self._can_invalidate_tokens)
 
     def count_failed_login(self, user: object) -> int:
         """Counts a failed login and returns the user's failures today."""
@@ -262,15 +286,18 @@ class Holdfast(SavingInterface):
     # For Flask
 
     def open_session(self, app: flask.Flask, request: flask.Request) -> Session:
-        if not self._configuration.has_user_key and not flask_login_support.is_used(app):
-            require_user_key(None)
         guest_id = flask_guest_cookie.find_id(request.cookies, name := self.get_cookie_name(app))
         session = Session(self, guest_id or request.cookies.get(name))
         session._holdfast.lifecycle.unchanged_guest_id = guest_id
-        session._holdfast.lifecycle.visitor = _visitor(request)
+        session._holdfast.lifecycle.visitor = _visitor(request)._replace(is_known_unremembered=(
+            flask_login_support.is_unremembered(app, request) and not self._configuration.options.remember_cookies))
         # Flask-SocketIO replaces flask.session with a copy, but the helpers and the lock need the original.
         setattr(request, REQUEST_ATTRIBUTE, session._holdfast)
         return session
+
+    def _check_logins(self) -> None:
+        if not self._configuration.has_user_key and not self._uses_flask_login:
+            require_user_key(None)
 
     def _new_state(self, cookie: str | None) -> RequestState:
         state = RequestState(configuration := self._configuration, cookie)
@@ -285,17 +312,55 @@ class Holdfast(SavingInterface):
         if is_copy() or current_state().has_responded:
             return
         state, configuration = current_state(), self._configuration
+        if flask_login_support.sets_remember_cookie(state.data()):
+            configuration.has_set_remember_cookie = True
+            state.lifecycle.visitor = state.lifecycle.visitor._replace(is_known_unremembered=False)
+            if state.lifecycle.has_explicit_login:
+                state.run(state.lifecycle.update_device())
         if configuration.data_format.user(state.data()) is not None and not state.lifecycle.has_explicit_login:
             _login(state, state.lifecycle.begin_login)
-        needs_warning = not (configuration.options.invalidate_remember_tokens
-                             or configuration.has_warned_about_remember_me)
-        if needs_warning and flask_login_support.is_remembered(state.data()):
-            configuration.has_warned_about_remember_me = True
-            users.warn_about_remember_me()
 
     def _on_flask_logout(self) -> None:
         if not is_copy():
             self.logout()
+
+    @property
+    def _has_remember_me(self) -> bool:
+        """Another process may have set Flask-Login's cookie, so only the app can rule that out."""
+        configuration = self._configuration
+        if configuration.options.remember_cookies or configuration.has_set_remember_cookie:
+            return True
+        return configuration.options.invalidate_remember_tokens is not False and self._uses_flask_login
+
+    @property
+    def _uses_flask_login(self) -> bool:
+        return (app := self._configuration.app()) is not None and flask_login_support.is_used(app)
+
+    @property
+    def _can_invalidate_tokens(self) -> bool:
+        options = self._configuration.options
+        return bool(options.invalidate_remember_tokens) or (
+            self._has_remember_me and not options.remember_cookies
+            and flask_users.has_uniquifiers(self._configuration.data_format))
+
+    def _invalidate_tokens(self, user: object, names: list[str]) -> None:
+        if hook := self._configuration.options.invalidate_remember_tokens:
+            hook(user)
+        else:
+            flask_users.replace_uniquifier(names[0])
+
+    def _forget_device(self, user: object, names: list[str], handle: str) -> Revocation:
+        """Invalidates the user's tokens, and revokes the sessions that depend on them."""
+        if not self._uses_flask_login:
+            self._invalidate_tokens(user, names)
+            return Revocation()
+        is_current = any(device["current"] and device["handle"] == handle for device in self.devices(user))
+        return self.logout_everywhere(user, but_here=not is_current)
+
+    def _app_context(self) -> contextlib.AbstractContextManager[object]:
+        """Flask-Security's datastore needs a context, also in a job."""
+        app = self._configuration.app()
+        return contextlib.nullcontext() if app is None or flask.has_app_context() else app.app_context()
 
     def _ids(self, user: object) -> list[str]:
         return [users.user_id(name) for name in flask_users.all_ids(user, self._configuration.data_format)]

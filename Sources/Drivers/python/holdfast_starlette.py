@@ -32,8 +32,8 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from holdfast_sessions import (
-    ConfigurationError, Device, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError,
-    lock_policy, namespaces, users,
+    ConfigurationError, Device, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
+    SessionLimitError, lock_policy, namespaces, remember_me, users,
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
@@ -50,8 +50,9 @@ from holdfast_sessions.starlette_state import RequestState, Session, UnloadedSes
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "Device", "Holdfast", "Revocation", "RevocationEvent", "SessionBusyError", "SessionConflictError",
-    "SessionLimitError", "SessionMiddleware", "Starsessions", "session_lock", "session_lock_exempt",
+    "Device", "Holdfast", "RememberMeError", "Revocation", "RevocationEvent", "SessionBusyError",
+    "SessionConflictError", "SessionLimitError", "SessionMiddleware", "Starsessions", "session_lock",
+    "session_lock_exempt",
 ]
 
 _SCOPE_KEY = "holdfast"
@@ -142,7 +143,13 @@ class Holdfast:
 
     async def revoke(self, user: object, handle: str) -> Revocation:
         """Revokes one of the user's sessions by its handle."""
-        return await self._client.run(users.revoke(_identity(user), handle))
+        name, has_hook = _identity(user), bool(self._options.invalidate_remember_tokens)
+        is_listed = (await self._client.run(remember_me.is_remembered(name, handle))) if has_hook else None
+        if is_listed:
+            await self._invalidate_tokens(user)
+        if (revocation := await self._client.run(users.revoke(name, handle))) and not is_listed:
+            await self._invalidate_tokens(user)
+        return remember_me.report(revocation, bool(revocation) and remember_me.lacks_hook(self._options))
 
     async def logout_others(self, request: HTTPConnection) -> Revocation:
         """Revokes all sessions of the request's user except the current one."""
@@ -154,9 +161,9 @@ class Holdfast:
         name, kept_id = users.user_id(_identity(user)), None
         if but is not None and await self.user(but) == name:
             kept_id = _state(but).lifecycle.id
-        if inspect.isawaitable(result := users.invalidate_remember_tokens(self._options, user)):
-            await result
-        return await self._client.run(users.revoke_all(name, kept_id))
+        await self._invalidate_tokens(user)
+        revocation = await self._client.run(users.revoke_all(name, kept_id))
+        return remember_me.report(revocation, remember_me.lacks_hook(self._options))
 
     async def count_failed_login(self, user: object, request: HTTPConnection | None = None) -> int:
         """Counts a failed login and returns the user's failures today."""
@@ -193,6 +200,10 @@ class Holdfast:
         """Closes idle connections and drops all revocation callbacks. The middleware calls this at shutdown."""
         self._subscription.close()
         await self._client.close()
+
+    async def _invalidate_tokens(self, user: object) -> None:
+        if inspect.isawaitable(result := remember_me.invalidate(self._options, user)):
+            await result
 
     def _idle_seconds(self, data: Data) -> int:
         return custom_lifetime(data) or self._lifetime

@@ -9,10 +9,12 @@ from .errors import (
 from .events import RevocationEvent
 from .fallback import FallbackSession
 from .memory import clear_memory
+from .remember_me import RememberMeError
 from .users import Device, Revocation
 
 __version__ = "1.3.0"
 __all__ = [
-    "ConfigurationError", "Device", "FallbackSession", "Revocation", "RevocationEvent", "SessionBusyError",
-    "SessionConflictError", "SessionLimitError", "SessionUnavailableError", "clear_memory", "is_outage",
+    "ConfigurationError", "Device", "FallbackSession", "RememberMeError", "Revocation", "RevocationEvent",
+    "SessionBusyError", "SessionConflictError", "SessionLimitError", "SessionUnavailableError", "clear_memory",
+    "is_outage",
 ]

@@ -14,7 +14,7 @@ from django.contrib.sessions.backends.base import SessionBase
 from django.core.exceptions import ObjectDoesNotExist
 from django.http import HttpRequest
 
-from . import django_settings, users
+from . import django_settings, remember_me, users
 from .django_caller import visitor_of
 from .django_connection import run
 from .django_store import SessionStore
@@ -35,7 +35,15 @@ def devices(user: Any, current: SessionBase | None = None) -> list[Device]:
 
 def revoke(user: Any, handle: str) -> Revocation:
     """Revokes one of the user's sessions by its handle."""
-    return Revocation() if _primary_key(user) is None else run(users.revoke(_primary_key(user), handle))
+    if (key := _primary_key(user)) is None:
+        return Revocation()
+    options = django_settings.options()
+    is_listed = bool(options.invalidate_remember_tokens) and run(remember_me.is_remembered(key, handle))
+    if is_listed:
+        remember_me.invalidate(options, user)
+    if (revocation := run(users.revoke(key, handle))) and not is_listed:
+        remember_me.invalidate(options, user)
+    return remember_me.report(revocation, bool(revocation) and remember_me.lacks_hook(options))
 
 
 def logout_others(request: HttpRequest) -> Revocation:
@@ -52,8 +60,8 @@ def logout_everywhere(user: Any, but: SessionBase | None = None) -> Revocation:
     if isinstance(but, SessionStore):
         but._settle()
         kept_id = but._state.id if but._state.user == name else None
-    users.invalidate_remember_tokens(django_settings.options(), user)
-    return run(users.revoke_all(name, kept_id))
+    remember_me.invalidate(options := django_settings.options(), user)
+    return remember_me.report(run(users.revoke_all(name, kept_id)), remember_me.lacks_hook(options))
 
 
 def on_revocation(callback: Callable[[RevocationEvent], object]) -> Callable[[], None]:

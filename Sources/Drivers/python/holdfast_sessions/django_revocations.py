@@ -13,7 +13,7 @@ from typing import Any
 from django.conf import settings
 from django.contrib import auth
 
-from . import django_connection, django_settings, users
+from . import django_connection, django_settings, remember_me, users
 from .django_store import SessionStore
 from .errors import logger
 from .operation import Operation, T
@@ -44,7 +44,7 @@ class Change:
 def after_password_change(change: Change, is_disabled: bool) -> None:
     with _logging_errors(change):
         options, kept = django_settings.options(), change.own_session()
-        users.invalidate_remember_tokens(options, change.user)
+        _invalidate_tokens(options, change)
         django_connection.run(_revoker(options, is_disabled)(change.key, None if kept is None else kept._state.id))
 
 
@@ -58,12 +58,20 @@ def after_closing(changes: list[Change]) -> None:
                 if _can_log_in(change.key):
                     continue
                 if change.user is not None:
-                    users.invalidate_remember_tokens(options, change.user)
+                    _invalidate_tokens(options, change)
                 own[change] = change.own_session()
         revoke = _revoker(options, is_closed=True)
         for change in _run_all(options, {change: revoke(change.key, None) for change in own}):
             if (session := own[change]) is not None:
                 session._continue_as_guest()
+
+
+def _invalidate_tokens(options: Options, change: Change) -> None:
+    """Unlike a helper, this reports a missing hook only in the log, because the app's own request has succeeded."""
+    remember_me.invalidate(options, change.user)
+    if remember_me.lacks_hook(options):
+        logger.error("A remember-me cookie can log user %s in again after %s. Set HOLDFAST_INVALIDATE_REMEMBER_TOKENS "
+                     "to a function that invalidates the user's tokens.", change.key, change.cause)
 
 
 def _can_log_in(key: Any) -> bool:

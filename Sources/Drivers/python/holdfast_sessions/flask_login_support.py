@@ -70,9 +70,13 @@ def delete_cookie(response: flask.Response) -> None:
             _manager()._clear_cookie(response)
 
 
-def is_remembered(data: Data) -> bool:
-    """Returns whether the visitor has a remember-me cookie or is about to get one."""
-    return data.get(_REMEMBER_KEY) == "set" or _has_remember_cookie()
+def sets_remember_cookie(data: Data) -> bool:
+    return data.get(_REMEMBER_KEY) == "set" or _remembers_everyone(flask.current_app)
+
+
+def is_unremembered(app: flask.Flask, request: flask.Request) -> bool:
+    """Returns whether the visitor has no remember-me cookie, and gets one only from `login_user(remember=True)`."""
+    return is_used(app) and not _remembers_everyone(app) and cookie_name() not in request.cookies
 
 
 def drop_unverified_user(data: Data) -> None:
@@ -100,6 +104,11 @@ def renew_token(user: Any, data: Data) -> None:
 
 def cookie_name() -> str:
     return str(flask.current_app.config.get("REMEMBER_COOKIE_NAME", "remember_token"))
+
+
+def _remembers_everyone(app: flask.Flask) -> bool:
+    # This setting also gives the cookie to users who did not ask for it.
+    return bool(app.config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
 
 
 def _manager() -> Any:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import dataclasses
 import sys
+import weakref
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from typing import Any, Protocol
 
@@ -31,7 +32,9 @@ class Configuration:
     previous: PreviousStore | None
     label: Callable[[], str]
     has_user_key: bool
-    has_warned_about_remember_me: bool = False
+    # Weak, because the extension keeps this for as long as the app exists.
+    app: weakref.ref[flask.Flask]
+    has_set_remember_cookie: bool = False
 
 
 class RequestState:

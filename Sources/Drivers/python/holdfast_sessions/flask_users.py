@@ -2,6 +2,7 @@
 """Finds the ids under which a Flask app's user is indexed."""
 from __future__ import annotations
 
+import contextvars
 import re
 from typing import Any
 
@@ -12,6 +13,8 @@ from .flask_login_support import USER_KEY
 
 # Too short for one of Flask-Security's uniquifiers, and small enough for a database's integers.
 _NUMERIC_ID = re.compile(r"[0-9]{1,18}")
+# An app's `set_uniquifier` may itself call a revocation helper.
+_is_replacing = contextvars.ContextVar("holdfast_is_replacing_uniquifier", default=False)
 
 
 def login_id(user: Any, data_format: DataFormat) -> object:
@@ -37,6 +40,24 @@ def all_ids(user: Any, data_format: DataFormat) -> list[object]:
         if hasattr(account, "fs_uniquifier") and getattr(account, "id", None) is not None:
             return list(dict.fromkeys([str(account.get_id()), str(account.id)]))
     return [login_id(user, data_format)]
+
+
+def has_uniquifiers(data_format: DataFormat) -> bool:
+    """Returns whether Flask-Security can find the user whom an id names."""
+    return data_format.user_key == USER_KEY and flask.has_app_context() and "security" in flask.current_app.extensions
+
+
+def replace_uniquifier(name: str) -> None:
+    """Invalidates the remember-me cookies of Flask-Security's user. A uniquifier without a user is already invalid."""
+    if _is_replacing.get():
+        return
+    datastore, token = flask.current_app.extensions["security"].datastore, _is_replacing.set(True)
+    try:
+        if (account := datastore.find_user(fs_uniquifier=name) or _find_by_primary_key(name)) is not None:
+            datastore.set_uniquifier(account)
+            datastore.commit()
+    finally:
+        _is_replacing.reset(token)
 
 
 def _find_by_primary_key(key: object) -> Any:

@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
-from typing import Any
+from typing import Any, Literal
 
 from . import namespaces
 from .errors import ConfigurationError, logger
@@ -57,7 +57,7 @@ class Options:
     limit_policy: str = "evict"
     bind: str | None = None
     remember_cookies: Sequence[str] = ()
-    invalidate_remember_tokens: Callable[[Any], object] | None = None
+    invalidate_remember_tokens: Callable[[Any], object] | Literal[False] | None = None
     fallback: Callable[[str], Any] | None = None
     fallback_since: date | str | None = None
     namespace: str | None = None
@@ -81,7 +81,7 @@ class Options:
         _require("remember_cookies", is_list, "a list of cookie names")
         _require("guest_ids", self.guest_ids is None or isinstance(self.guest_ids, (list, tuple)), "a list of user ids")
         hook = self.invalidate_remember_tokens
-        _require("invalidate_remember_tokens", hook is None or callable(hook), "a function")
+        _require("invalidate_remember_tokens", hook is None or hook is False or callable(hook), "a function or False")
         _require("fallback", self.fallback is None or callable(self.fallback), "a function")
         if self.fallback is not None:
             # With a later date, the fallback would outlast the daemon's record of logouts.

@@ -58,6 +58,11 @@ class SessionWriter(SessionReader):
             raise unconfirmed
         return existed
 
+    def update_device(self) -> Operation[None]:
+        """Stores the visitor's details again."""
+        if self.id is not None:
+            yield from send("SESSION.TOUCH", self.id, *self._device_arguments)
+
     def _create(self, session_id: str, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
         encoded = self._format.dumps(data)
         owner = ["USER", user] if user else []

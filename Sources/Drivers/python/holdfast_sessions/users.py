@@ -12,7 +12,6 @@ import redis
 from . import app_logouts, pending_logins
 from .errors import error_code, is_unknown_option, logger
 from .operation import Operation, fields, get_from_any_address, send, text
-from .options import Options
 from .visitor import Visitor
 
 _USER_BYTES_MAX = 256
@@ -74,7 +73,7 @@ def devices(user: object, current_handle: str | None) -> Operation[list[Device]]
         for row in rows:
             handle, created, seen, ttl, ip, meta = map(text, fields(row)[:6])
             found.append(Device(handle=handle, created=created, seen=seen, ttl=ttl, ip=ip, meta=meta,
-                                user_agent=_meta_field(meta, "userAgent"), current=handle == current_handle))
+                                user_agent=meta_field(meta, "userAgent"), current=handle == current_handle))
         if cursor == "0":
             return found
 
@@ -130,27 +129,13 @@ def _own_handles(user: object, labels: Sequence[str]) -> Operation[list[str] | N
             raise
         # Logouts are exempt from this limit, and losing one is worse than logging out too many.
         return None
-    own = [device["handle"] for device in listed if _meta_field(device["meta"], "app") in (None, *labels)]
+    own = [device["handle"] for device in listed if meta_field(device["meta"], "app") in (None, *labels)]
     return own if len(own) < len(listed) else None
 
 
 def _revocation(reply: Any) -> Revocation:
     count, state = fields(reply)[:2]
     return Revocation(int(count), text(state))
-
-
-def invalidate_remember_tokens(options: Options, user: object) -> object:
-    """Calls the app's hook and returns its result."""
-    if options.invalidate_remember_tokens:
-        return options.invalidate_remember_tokens(user)
-    if options.remember_cookies:
-        warn_about_remember_me()
-    return None
-
-
-def warn_about_remember_me() -> None:
-    logger.warning("A remember-me cookie can log a device back in after a logout everywhere. Set "
-                   "invalidate_remember_tokens (HOLDFAST_INVALIDATE_REMEMBER_TOKENS) to invalidate the user's tokens.")
 
 
 def count_failed_login(user: object, visitor: Visitor) -> Operation[int]:
@@ -161,7 +146,7 @@ def count_failed_login(user: object, visitor: Visitor) -> Operation[int]:
     return int(fields((yield from send("SESSION.LOGIN", name, "FAIL", *visitor.ip_arguments)))[-1])
 
 
-def _meta_field(meta: str | None, name: str) -> str | None:
+def meta_field(meta: str | None, name: str) -> str | None:
     # Other clients may store any metadata.
     try:
         value = json.loads(meta or "{}").get(name)

@@ -12,6 +12,8 @@ _USER_AGENT_LENGTH_MAX = 256
 class Visitor(NamedTuple):
     ip: str | None = None
     user_agent: str | None = None
+    # Only Flask-Login reveals whether a device has a remember-me cookie.
+    is_known_unremembered: bool = False
 
     @classmethod
     def from_request(cls, address: str | None, user_agent: str | None) -> Visitor:
@@ -28,4 +30,5 @@ class Visitor(NamedTuple):
 
     def device_arguments(self, label: str) -> list[str]:
         agent = {"userAgent": self.user_agent} if self.user_agent else {}
-        return [*self.ip_arguments, "META", json.dumps({**agent, "app": label})]
+        remembered = {"remembered": "no"} if self.is_known_unremembered else {}
+        return [*self.ip_arguments, "META", json.dumps({**agent, "app": label, **remembered})]

@@ -17,7 +17,9 @@ _TYPES = {"url": str, "password": str, "protocol": int, "timeout": float, "lock"
           "limit": int, "limit_policy": str, "bind": str, "namespace": str, "namespace_since": str}
 OPTIONS = {name: kind(os.environ[f"APP_{name.upper()}"]) for name, kind in _TYPES.items()
            if f"APP_{name.upper()}" in os.environ}
-OPTIONS.setdefault("namespace", "-")
+# An empty variable means that the app passes no namespace.
+if not OPTIONS.setdefault("namespace", "-"):
+    del OPTIONS["namespace"]
 
 
 def gate(name):

@@ -42,7 +42,13 @@ class User(flask_security.UserMixin):
 class OneUserDatastore(flask_security.UserDatastore):
     def __init__(self, user):
         super().__init__(User, None)
-        self.user = user
+        self.user, self.committed = user, None
+
+    def put(self, model):
+        return model
+
+    def commit(self):
+        self.committed = self.user.fs_uniquifier
 
     def find_user(self, **attributes):
         return self.user if all(str(getattr(self.user, name)) == str(value)
@@ -54,7 +60,8 @@ class FlaskSecurityTests(unittest.TestCase):
         self.user = User()
         self.site = Site(SECURITY_PASSWORD_HASH="plaintext", SECURITY_CSRF_COOKIE_NAME="XSRF-TOKEN")
         flask_wtf.CSRFProtect(self.site.app)
-        flask_security.Security(self.site.app, OneUserDatastore(self.user), register_blueprint=False)
+        self.datastore = OneUserDatastore(self.user)
+        flask_security.Security(self.site.app, self.datastore, register_blueprint=False)
 
     def log_in(self):
         self.site.text(lambda: flask_security.login_user(self.user))
@@ -67,11 +74,30 @@ class FlaskSecurityTests(unittest.TestCase):
             self.assertEqual(self.site.cookies, {})
 
     def test_helpers_accept_the_user_and_both_of_its_ids(self):
-        for user in (self.user, self.user.id, str(self.user.id), self.user.fs_uniquifier):
+        for name_of in (lambda user: user, lambda user: user.id, lambda user: str(user.id), User.get_id):
             self.log_in()
+            user = name_of(self.user)
             with self.subTest(user), self.site.app.app_context():
                 self.assertEqual(len(self.site.holdfast.devices(user)), 1)
                 self.assertEqual(self.site.holdfast.log_out_everywhere(user), 1)
+
+    def test_a_revocation_invalidates_remember_me_cookies_without_a_hook(self):
+        site, holdfast = self.site, self.site.holdfast
+
+        def user_with(cookies):
+            site.cookies = dict(cookies)
+            return site.text(lambda: flask_login.current_user.get_id())
+
+        def remembered():
+            site.cookies = {}
+            site.text(lambda: flask_security.login_user(self.user, remember=True))
+            return site.cookies
+        laptop, _ = remembered(), remembered()
+        site.text(holdfast.logout_others)
+        phone = site.cookies
+        self.assertEqual([user_with(laptop), user_with(phone)], ["None", self.datastore.committed])
+        self.assertEqual(holdfast.logout_everywhere(self.user.id).count, 1)
+        self.assertEqual(user_with(phone), "None")
 
     def test_a_logout_by_uniquifier_spares_another_apps_user(self):
         other = support.create("{}", "USER", self.user.id)

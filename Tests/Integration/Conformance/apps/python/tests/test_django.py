@@ -82,9 +82,12 @@ class LoginTests(unittest.TestCase):
         self.assertEqual(holdfast_django.devices(user), [])
 
     @override_settings(HOLDFAST_REMEMBER_COOKIES=["remember"])
-    def test_remember_me_without_a_hook_warns(self):
-        with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            holdfast_django.log_out_everywhere(new_user())
+    def test_a_password_change_without_a_remember_me_hook_revokes_and_logs(self):
+        logged_in(user := new_user())
+        user.set_password("new")
+        with self.assertLogs("holdfast_sessions", "ERROR") as log:
+            user.save()
+        self.assertEqual(holdfast_django.devices(user), [])
         self.assertIn("HOLDFAST_INVALIDATE_REMEMBER_TOKENS", log.output[0])
 
     def test_a_logout_everywhere_revokes_the_requests_own_login(self):

@@ -12,7 +12,7 @@ from flask import session
 from flask_site import Site
 
 from holdfast_flask import Holdfast
-from holdfast_sessions import ConfigurationError, Revocation, clear_memory
+from holdfast_sessions import ConfigurationError, RememberMeError, Revocation, clear_memory
 
 
 class SessionTests(unittest.TestCase):
@@ -250,15 +250,14 @@ class FlaskLoginTests(unittest.TestCase):
         site = self.site()
         self.assertEqual(site.text(lambda: (flask_login.login_user(self.user), [
             device["current"] for device in site.holdfast.devices(flask_login.current_user)])), "(True, [True])")
-        self.assertTrue(site.holdfast.end(self.user, self.remembered().text(
-            lambda: next(each["handle"] for each in site.holdfast.devices(self.user) if each["current"]))))
+        (other := self.site()).text(lambda: flask_login.login_user(self.user))
+        self.assertTrue(site.holdfast.end(self.user, self.handle(other, self.user)))
         self.assertEqual((site.holdfast.login_failed(self.user), site.holdfast.login_failed(self.user.name)), (1, 2))
         self.assertEqual(site.holdfast.log_out_everywhere(self.user, but_here=True), 1)
         self.assertEqual(site.text(lambda: site.holdfast.devices(flask_login.current_user)), "[]")
 
     def test_a_logout_everywhere_revokes_the_requests_own_login(self):
-        site = Site()
-        flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
+        site = self.site_without_hook(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=False)
         self.assertEqual(site.text(lambda: (
             flask_login.login_user(self.user), site.holdfast.log_out_everywhere(support.unique()),
             site.holdfast.log_out_everywhere(self.user), session.update(a=1))), "(True, 0, 1, None)")
@@ -297,13 +296,38 @@ class FlaskLoginTests(unittest.TestCase):
         self.assertRaises(TypeError, self.site().holdfast.log_out_everywhere, object())
         self.assertRaises(TypeError, Site(HOLDFAST_USER_KEY="name").holdfast.log_out_everywhere, self.user)
 
-    def test_remember_me_without_a_hook_warns_once(self):
-        site = Site()
+    def site_without_hook(self, **config):
+        site = Site(**config)
         flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
-        with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            for _ in range(2):
-                site.text(lambda: flask_login.login_user(self.user, remember=True))
-        self.assertEqual(["HOLDFAST_INVALIDATE_REMEMBER_TOKENS" in line for line in log.output], [True])
+        return site
+
+    def handle(self, site, user):
+        return site.text(lambda: next(each["handle"] for each in site.holdfast.devices(user) if each["current"]))
+
+    def test_without_a_hook_a_revocation_fails_in_every_process(self):
+        laptop, job = self.site_without_hook(), self.site_without_hook().holdfast
+        for end in (job.logout_everywhere, lambda user: job.revoke(user, self.handle(laptop, user))):
+            laptop.text(lambda: flask_login.login_user(self.user, remember=True))
+            with self.assertRaisesRegex(RememberMeError, "HOLDFAST_INVALIDATE_REMEMBER_TOKENS") as raised:
+                end(self.user)
+            self.assertEqual((raised.exception.revocation.count, job.devices(self.user)), (1, []))
+
+    def test_an_app_can_rule_out_remember_me_until_it_uses_it(self):
+        site = self.site_without_hook(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=False)
+        site.text(lambda: flask_login.login_user(self.user))
+        self.assertEqual(site.holdfast.logout_everywhere(self.user).count, 1)
+        site.text(lambda: flask_login.login_user(self.user, remember=True))
+        self.assertRaises(RememberMeError, site.holdfast.logout_everywhere, self.user)
+
+    def test_revoking_a_device_replaces_the_token_only_if_it_is_remembered(self):
+        phone, laptop, kiosk = self.remembered(), self.site(), self.site()
+        laptop.text(lambda: (laptop.holdfast.login(self.user.name), flask_login.login_user(self.user, remember=True)))
+        kiosk.text(lambda: flask_login.login_user(self.user))
+        for site, expected in ((kiosk, [True, True, False]), (laptop, [True, False, False]), (phone, [False] * 3)):
+            handle = self.handle(site, self.user.name)
+            counts = [phone.text(lambda handle=handle: phone.holdfast.revoke(self.user.name, handle).count)
+                      for _ in range(2)]
+            self.assertEqual((counts, list(map(self.is_logged_in, (phone, laptop, kiosk)))), (["1", "0"], expected))
 
     def test_logging_out_others_renews_this_devices_token(self):
         site, other = self.remembered(), self.remembered()

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What each driver guarantees with only its required settings."""
+import itertools
 import unittest
 
 import redis
@@ -8,6 +9,7 @@ import support
 from django.conf import settings
 from django_site import new_user
 
+from holdfast_sessions import RememberMeError
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import DataFormat
 from holdfast_sessions.lifecycle import Lifecycle
@@ -105,13 +107,14 @@ class Guarantees:
                 self.assertEqual(attributes(reply), {"httponly", "samesite=lax", *secure}, request)
 
     def test_the_apps_cookie_attributes_win(self):
-        reply = self.site(settings=self.chosen_attributes).visit(lambda session: session.update(a=1), scheme="https")
+        site = self.site(settings=self.chosen_attributes)
+        reply = site.visit(lambda session: session.update({"a": 1}), scheme="https")
         self.assertEqual(attributes(reply), {"httponly", "samesite=strict"})
 
     def test_only_a_response_with_the_drivers_cookie_becomes_private(self):
         site = self.site(remember_cookies=["remember"])
         private = ["max-age=60, private"]
-        self.assertEqual(caching(site.visit(lambda session: session.update(a=1), PUBLIC)), private)
+        self.assertEqual(caching(site.visit(lambda session: session.update({"a": 1}), PUBLIC)), private)
         self.assertEqual(caching(site.visit(lambda session: session["a"], PUBLIC)), list(PUBLIC.values()))
         self.assertEqual(caching(site.visit(site.logout, PUBLIC)), private)
         site.cookies = {"remember": "token"}
@@ -119,7 +122,7 @@ class Guarantees:
         self.assertEqual(caching(site.store(a=1)), ["private"])
 
     def test_a_failed_save_is_not_cacheable(self):
-        reply = self.site(url=support.MISSING_SOCKET).visit(lambda session: session.update(a=1), PUBLIC)
+        reply = self.site(url=support.MISSING_SOCKET).visit(lambda session: session.update({"a": 1}), PUBLIC)
         self.assertEqual((reply.status, caching(reply)), (503, ["no-store"]))
 
     def test_a_session_lasts_as_long_as_its_cookie_until_a_logout(self):
@@ -156,6 +159,26 @@ class Guarantees:
             site.store(a=days)
             self.assertEqual(days_left(site), days)
             cookies = site.cookies
+
+    def logged_in(self, **options):
+        """Returns the site, the user's id and the session's handle."""
+        site, user = self.site(**options), new_user()
+        site.visit(lambda _: site.login(user))
+        return site, user.pk, site.helper("devices", user.pk)[0]["handle"]
+
+    def test_without_a_remember_me_hook_a_revocation_ends_the_session_and_fails(self):
+        for name, hook in itertools.product(("logout_everywhere", "revoke"), (None, False)):
+            site, user, handle = self.logged_in(remember_cookies=["remember"], invalidate_remember_tokens=hook)
+            with self.assertRaisesRegex(RememberMeError, "invalidate_remember_tokens") as raised:
+                site.helper(name, user, *([handle] if name == "revoke" else []))
+            self.assertEqual((raised.exception.revocation.count, site.helper("devices", user)), (1, []))
+
+    def test_revoking_a_device_invalidates_remember_me_tokens(self):
+        for rotates in (False, True):
+            site, user, handle = self.logged_in(invalidate_remember_tokens=(calls := []).append)
+            if rotates:
+                support.call("SESSION.REGENERATE", site.session_id)
+            self.assertEqual(([site.helper("revoke", user, handle).count for _ in range(2)], calls), ([1, 0], [user]))
 
 
 class DjangoTests(Guarantees, unittest.TestCase):

@@ -126,13 +126,11 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
             await self.visit(self.start(), lambda _: support.use_missing_cache())
 
     async def test_helpers_accept_the_user_object(self):
-        browser, name = self.start(remember_cookies=["remember"]), support.unique()
+        browser, name = self.start(), support.unique()
         await self.visit(browser, lambda request: self.holdfast.login(request, SimpleUser(name)))
         self.assertEqual(await self.visit(browser, self.holdfast.user), name)
         self.assertEqual(len(await self.holdfast.devices(SimpleUser(name))), 1)
-        with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            self.assertEqual(await self.holdfast.log_out_everywhere(SimpleUser(name)), 1)
-        self.assertIn("invalidate_remember_tokens", log.output[0])
+        self.assertEqual(await self.holdfast.log_out_everywhere(SimpleUser(name)), 1)
 
     async def test_a_slow_request_extends_its_lock(self):
         relay, session_id = support.Relay(self), support.create('{"a":1}')
