@@ -38,8 +38,8 @@ export interface OldSession {
 export interface Options {
   /** A socket path, a `unix://`, `redis://` or `rediss://` URL, or `memory://`. */
   url?: string;
-  /** The app's name. Apps without one share their sessions and users. */
-  sessionNamespace?: string;
+  /** A name of the app's own, or `-` to keep the sessions of one existing app that had no name. */
+  sessionNamespace: string;
   /** When an existing app switches to its namespace: a time after the rollout. Text is ISO 8601, and defaults to UTC. */
   namespaceSince?: Date | string;
   /** A client to use for commands. Revocation events still need `url`. */
@@ -145,9 +145,9 @@ export class HoldfastStore extends session.Store {
   /** The maximum attempts of a login that conflicts with other writes. `update()` makes ten times as many. */
   static MERGES_MAX: number;
 
-  /** @throws {TypeError} If a setting is invalid. */
-  constructor(options?: Options);
-  constructor(clientOrURL: RedisClient | string, options?: Options);
+  /** @throws {TypeError} If a setting is missing or invalid. */
+  constructor(options: Options);
+  constructor(clientOrURL: RedisClient | string, options: Options);
 
   readonly client: RedisClient | undefined;
   idleSeconds: number | undefined;
@@ -181,7 +181,7 @@ export class HoldfastStore extends session.Store {
 
   /**
    * Revokes the sessions of all apps that share the daemon's key prefix, without calling `onRevoke`. Only an
-   * administrator of the daemon may do that, and only without a namespace. Returns a promise without `done`.
+   * administrator of the daemon may do that, and only with the namespace `-`. Returns a promise without `done`.
    */
   clear(done?: (error?: any, result?: Revocation) => void): any;
 

@@ -4,10 +4,11 @@
 const crypto = require('node:crypto');
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+const UNNAMED = '-';
 const ISO_8601 = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d)?)(?:[.,]\d+)?(?:Z|([+-]\d\d)(?::?(\d\d))?)?)?$/;
 
 /** @param {unknown} value */
-const isNamespace = (value) => typeof value === 'string' && NAME.test(value);
+const isNamespace = (value) => typeof value === 'string' && (value === UNNAMED || NAME.test(value));
 
 /**
  * `Date.parse` alone would read a time without a zone as local time, and accept February 30.
@@ -22,12 +23,18 @@ function unixSeconds(time) {
 }
 
 /**
- * @param {import('../index').Options} options
+ * @param {Partial<import('../index').Options>} options
  * @returns {string | undefined} The argument of SESSION.IN, or undefined for the unnamed namespace.
  */
 function selectorFrom({ sessionNamespace: name, namespaceSince }) {
-  if (!namespaceSince) return name || undefined;
-  if (!name) throw new TypeError('holdfast-sessions: the option namespaceSince requires the option sessionNamespace');
+  if (!name) {
+    throw new TypeError("holdfast-sessions: set the option sessionNamespace to a name of the app's own, such as "
+      + '"shop", or to "-" to keep the sessions of one existing app that had no name');
+  }
+  if (!namespaceSince) return name === UNNAMED ? undefined : name;
+  if (name === UNNAMED) {
+    throw new TypeError('holdfast-sessions: the option namespaceSince requires a name in the option sessionNamespace');
+  }
   return `${name}@${unixSeconds(namespaceSince)}`;
 }
 
@@ -42,4 +49,4 @@ function appLabels({ secret, name = 'connect.sid' }, database = '0') {
     (key) => `express:${crypto.createHmac('sha256', key).update('holdfast app label').digest('hex').slice(0, 8)}`);
 }
 
-module.exports = { appLabels, isNamespace, selectorFrom, unixSeconds };
+module.exports = { UNNAMED, appLabels, isNamespace, selectorFrom, unixSeconds };

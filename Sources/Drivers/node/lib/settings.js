@@ -4,7 +4,7 @@ const { isNamespace, selectorFrom, unixSeconds } = require('./namespace');
 const { passportUser } = require('./users');
 const { ignoredOptions, warnOnce } = require('./warnings');
 
-/** @typedef {import('../index').Options} Options */
+/** @typedef {Partial<import('../index').Options>} Options */
 /**
  * @typedef {{ path?: string, host?: string, port?: number, isTLS?: boolean, password?: string, name: string }} Address
  */

@@ -61,7 +61,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   /**
    * @param {any} [target]
-   * @param {import('../index').Options} [options]
+   * @param {Partial<import('../index').Options>} [options]
    */
   constructor(target = {}, options = {}) {
     super();

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Warnings about options that the store accepts but ignores.
 'use strict';
+const { UNNAMED } = require('./namespace');
 
-/** @typedef {import('../index').Options} Options */
+/** @typedef {Partial<import('../index').Options>} Options */
 
 const USE_NAMESPACE = 'the option sessionNamespace keeps apps apart';
 /** The options of connect-redis, with what replaces each. */
@@ -72,7 +73,7 @@ function* ignoredWithClient({ client, url, sessionNamespace, password, protocol,
     yield 'the option migrate.database; select that database on the client';
   }
   // The app may need these for its other uses of the client, so a namespace is enough to end the warnings.
-  if (sessionNamespace) return;
+  if (sessionNamespace !== UNNAMED) return;
   if (database) yield `the client's database for native sessions; ${USE_NAMESPACE}`;
   if (/** @type {any} */ (client).options?.keyPrefix) yield `the client's keyPrefix; ${USE_NAMESPACE}`;
 }

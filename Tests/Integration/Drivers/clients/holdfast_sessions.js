@@ -16,11 +16,13 @@ try {
 const expressSession = require('../../Conformance/apps/node/express-session');
 const HoldfastStore = require('../../../../Sources/Drivers/node/holdfast-store.js')(expressSession);
 
+const SETTINGS = { sessionNamespace: '-' };
+
 async function connect(path, onError) {
   const client = redis.createClient({ socket: { path, connectTimeout: 2000 } });
   client.on('error', onError);
   await client.connect();
-  const store = new HoldfastStore(client);
+  const store = new HoldfastStore(client, SETTINGS);
   expressSession({ store, cookie: { sameSite: 'lax' } }); // Gives the store its generate method.
   const ask = (name, ...words) => new Promise((resolve, reject) => {
     store[name](...words, (error, found) => (error ? reject(error) : resolve(found)));
@@ -51,7 +53,7 @@ async function lostConnection() {
       if (answer instanceof Error) throw answer;
       return answer;
     },
-  });
+  }, SETTINGS);
   const lost = new Error('This socket has been ended by the other party');
   const store = answering(lost, ['{"n":1}', 1]);
   const found = await new Promise((resolve, reject) => {
@@ -66,7 +68,7 @@ async function lostConnection() {
   assert.deepStrictEqual(uncertain.client.sent, ['SESSION.DESTROY']);
   const milliseconds = HoldfastStore.ANSWER_MILLISECONDS;
   HoldfastStore.ANSWER_MILLISECONDS = 50;
-  const silent = new HoldfastStore({ sendCommand: () => new Promise(() => {}) });
+  const silent = new HoldfastStore({ sendCommand: () => new Promise(() => {}) }, SETTINGS);
   await assert.rejects(new Promise((resolve, reject) => {
     silent.get('id', (error) => (error ? reject(error) : resolve()));
   }), /TIMEOUT/);

@@ -18,6 +18,7 @@ end
 require_relative 'rack_browser'
 require_relative 'session'
 
+SETTINGS = { session_namespace: '-' }.freeze
 HAS_READ = Queue.new
 HAS_LOGGED_IN = Queue.new
 USER = ARGV[2] # Its own: other drivers log their users in at the same time.
@@ -35,7 +36,7 @@ APP = lambda do |env|
   when '/login' then HoldfastSession.login(env, USER)
   when '/late' # Another request writes between its page's read and its login.
     session['late'] = 1
-    Browser.new(HoldfastSession.new(APP, socket: HoldfastSession.socket), session.id.public_id).get('/put/beside')
+    Browser.new(HoldfastSession.new(APP, **SETTINGS, socket: HoldfastSession.socket), session.id.public_id).get('/put/beside')
     HoldfastSession.login(env, USER)
   when '/renew' then session.options[:renew] = true
   when '/flash'
@@ -48,7 +49,7 @@ APP = lambda do |env|
 end
 
 def session(socket, _name)
-  app = HoldfastSession.new(APP, socket: socket)
+  app = HoldfastSession.new(APP, **SETTINGS, socket: socket)
   bot = Browser.new(app)
   bot.get('/nothing')
   check 'a bot has no cookie', bot.id, nil
@@ -86,7 +87,7 @@ def session(socket, _name)
   [double, again].each { |other| other.get('/end') }
   browser.get('/end')
   check 'ended', [browser.get('/look'), HoldfastSession.devices(USER)], ['', []]
-  kept = Browser.new(HoldfastSession.new(APP, socket: socket, expire_after: 86_400))
+  kept = Browser.new(HoldfastSession.new(APP, **SETTINGS, socket: socket, expire_after: 86_400))
   kept.get('/put/a')
   hours = HoldfastSession.ask('SESSION.GET', kept.id)[3] / 3_600_000.0
   check 'hours that it lives, as its cookie', hours.round, 24
@@ -102,7 +103,7 @@ def session(socket, _name)
 end
 
 def rails_session(socket)
-  options = { socket: socket, key: 'rack.session' }.freeze
+  options = { **SETTINGS, socket: socket, key: 'rack.session' }.freeze
   browser = Browser.new(ActionDispatch::Cookies.new(HoldfastRailsSession.new(APP, options)))
   browser.get('/put/a')
   browser.get('/flash')
@@ -115,7 +116,7 @@ def rails_session(socket)
 end
 
 def loop_of(socket)
-  app = HoldfastSession.new(APP, socket: socket)
+  app = HoldfastSession.new(APP, **SETTINGS, socket: socket)
   lambda do |number|
     browser = Browser.new(app)
     browser.get("/put/n#{number}")

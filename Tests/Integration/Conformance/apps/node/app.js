@@ -15,7 +15,7 @@ const number = (text) => (text ? Number(text) : undefined);
 const cookieOptions = { secret: 'conformance', cookie: { maxAge: 1000 * (number(env.APP_IDLE) ?? 7200) } };
 const store = new HoldfastStore({
   url: env.APP_URL,
-  sessionNamespace: env.APP_NAMESPACE,
+  sessionNamespace: env.APP_NAMESPACE ?? '-',
   namespaceSince: env.APP_NAMESPACE_SINCE,
   password: env.APP_PASSWORD,
   protocol: number(env.APP_PROTOCOL),

@@ -9,6 +9,7 @@ module Holdfast
       class << self
         attr_writer :client
 
+        # Raises without a middleware or `configure`, because a guessed namespace would revoke the wrong sessions.
         def client = @client ||= Client.new(Settings.new)
 
         def configured? = !@client.nil?

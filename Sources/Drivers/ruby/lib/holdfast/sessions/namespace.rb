@@ -10,15 +10,20 @@ module Holdfast
     # treating such a leftover as a name would log everybody out.
     class Namespace
       NAME = /\A[A-Za-z0-9][A-Za-z0-9._-]{0,63}\z/
+      UNNAMED = '-'
       TIME = /\A\d{4}-\d\d-\d\d(T\d\d:\d\d.*)?\z/
 
       attr_reader :name
 
       # Returns nil for the unnamed namespace.
       def self.parse(name, since)
+        if name.to_s.empty? || name == false
+          raise ArgumentError, "holdfast-sessions: set the option session_namespace to a name of the app's own, such " \
+                               'as "shop", or to "-" to keep the sessions of one existing app that had no name'
+        end
         return new(name.to_s, since) unless since.to_s.empty?
 
-        new(name.to_s, nil) if name && name != ''
+        new(name.to_s, nil) unless name.to_s == UNNAMED
       end
 
       def initialize(name, since)

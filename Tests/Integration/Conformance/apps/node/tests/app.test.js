@@ -10,8 +10,7 @@ const { promisify } = require('node:util');
 const { createGunzip } = require('node:zlib');
 const compression = require('compression');
 const session = require('express-session');
-const { HoldfastStore } = require('holdfast-sessions');
-const { call, connect, site, unique } = require('./support');
+const { call, connect, newStore, site, unique } = require('./support');
 
 // A response that hangs must fail its test.
 const bounded = { timeout: 30_000 };
@@ -126,7 +125,7 @@ test('a lock is renewed until its request ends', async (t) => {
     if (command[0] === 'SESSION.EXTEND') renewals.push(reply);
     return reply;
   };
-  const visitor = (await site(t, { store: new HoldfastStore({ sendCommand }, { lock: true }) })).browser();
+  const visitor = (await site(t, { store: newStore({ sendCommand }, { lock: true }) })).browser();
   await visitor.visit(put('cart', 7));
   const [started, stopped] = ['setInterval', 'clearInterval'].map((name) => t.mock.method(globalThis, name).mock);
   await visitor.visit(async (request) => {
@@ -160,7 +159,7 @@ test('a visitor who only reads keeps the session with plain session()', async (t
     const id = await visitor.read((request) => put('cart', 7)(request) ?? request.sessionID);
     await client.sendCommand(['SESSION.TOUCH', id, 'IDLE', '300']);
     const sent = t.mock.method(client, 'sendCommand').mock;
-    const later = await site(t, { store: new HoldfastStore(client), isBare: true, middleware: { resave } });
+    const later = await site(t, { store: newStore(client), isBare: true, middleware: { resave } });
     await later.browser(visitor.cookie).visit(contents);
     assert.deepEqual(sent.calls.map((each) => each.arguments[0][0]), ['SESSION.GET', 'SESSION.TOUCH']);
     sent.restore();
@@ -259,7 +258,7 @@ test('a lookup does not extend a session, and a request does', async (t) => {
     return reply;
   };
   for (const isBare of [false, true]) {
-    const { store, browser } = await site(t, { isBare, store: new HoldfastStore({ sendCommand }) });
+    const { store, browser } = await site(t, { isBare, store: newStore({ sendCommand }) });
     const visitor = browser();
     await visitor.visit(put('cart', 7));
     const id = await visitor.read(sessionID);

@@ -4,9 +4,8 @@ const assert = require('node:assert/strict');
 const { Readable } = require('node:stream');
 const { test } = require('node:test');
 const { promisify } = require('node:util');
-const { HoldfastStore } = require('holdfast-sessions');
 const { Passport } = require('passport');
-const { call, connect, site, unique } = require('./support');
+const { call, connect, newStore, site, unique } = require('./support');
 
 const put = (key, value) => (request) => { request.session[key] = value; };
 const who = (request) => [request.user ?? null, request.session.cart ?? null];
@@ -25,7 +24,7 @@ async function flakyStore(t) {
     if (failing.has(command[0])) throw new Error('NOMASTER there is no master');
     return client.sendCommand(command);
   };
-  return { failing, store: new HoldfastStore({ sendCommand }, { logger: { error() {} } }) };
+  return { failing, store: newStore({ sendCommand }, { logger: { error() {} } }) };
 }
 
 for (const isBare of [false, true]) {
@@ -207,7 +206,7 @@ test('a stream whose save fails gives 503', async (t) => {
 test('migration leaves a key that it cannot decode', async (t) => {
   const [client, id] = [await connect(t), unique()];
   await client.sendCommand(['SET', `app:${id}`, 'not JSON', 'EX', '600']);
-  const store = new HoldfastStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });
+  const store = newStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });
   assert.deepEqual([await call(store, 'get', id), await client.get(`app:${id}`)], [undefined, 'not JSON']);
 });
 
@@ -216,7 +215,7 @@ test('migration leaves a key that is too large, and destroy() deletes one that i
   for (const [id, cart] of [[large, 'x'.repeat(600_000)], [revoked, 'x']]) {
     await client.sendCommand(['SET', `app:${id}`, JSON.stringify({ cookie: {}, cart }), 'EX', '600']);
   }
-  const store = new HoldfastStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });
+  const store = newStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });
   await call(store, 'destroy', revoked);
   assert.equal(await call(store, 'get', revoked), undefined);
   assert.deepEqual([await call(store, 'get', large), await client.exists(`app:${large}`)], [undefined, 1]);

@@ -3,8 +3,7 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { setImmediate: nextIteration } = require('node:timers/promises');
-const { HoldfastStore } = require('holdfast-sessions');
-const { call, connect, site, unique, until } = require('./support');
+const { call, connect, newStore, site, unique, until } = require('./support');
 
 const who = (request) => [request.user ?? null, request.session.cart ?? null];
 const daysAgo = (days) => new Date(Date.now() - days * 86_400_000);
@@ -147,10 +146,10 @@ test('the fallback ends after 30 days, and its settings are checked', async (t) 
   assert.deepEqual(await visitor.read(who), [null, null]);
   const read = () => null;
   for (const since of [undefined, 0, 'soon', daysAgo(-1)]) {
-    assert.throws(() => new HoldfastStore({ fallback: { since, read } }), /option fallback must/);
+    assert.throws(() => newStore({ fallback: { since, read } }), /option fallback must/);
   }
-  assert.throws(() => new HoldfastStore({ fallback: { since: '2026-01-01' } }), /option fallback must/);
-  assert.throws(() => new HoldfastStore({ fallback: { since: daysAgo(1), read }, migrate: true }), /not both/);
+  assert.throws(() => newStore({ fallback: { since: '2026-01-01' } }), /option fallback must/);
+  assert.throws(() => newStore({ fallback: { since: daysAgo(1), read }, migrate: true }), /not both/);
 });
 
 test('a daemon without IFNOTREVOKED gives a clear error', async (t) => {

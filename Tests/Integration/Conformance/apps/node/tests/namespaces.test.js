@@ -7,8 +7,7 @@ const { once } = require('node:events');
 const net = require('node:net');
 const { test } = require('node:test');
 const { inspect } = require('node:util');
-const { HoldfastStore } = require('holdfast-sessions');
-const { call, connect, site, unique, until } = require('./support');
+const { call, connect, newStore, site, unique, until } = require('./support');
 
 // A time without a zone must not be read as local time.
 process.env.TZ = 'Asia/Tokyo';
@@ -26,10 +25,10 @@ async function logIn({ browser }, user, headers) {
 test('the selector has the name and the time in Unix seconds', async () => {
   async function prefix(options) {
     const sent = [];
-    await new HoldfastStore({ sendCommand: async (command) => sent.push(...command) }, options).destroy('id');
+    await newStore({ sendCommand: async (command) => sent.push(...command) }, options).destroy('id');
     return sent.slice(0, -2);
   }
-  assert.deepEqual(await prefix({ sessionNamespace: '', namespaceSince: '' }), []);
+  assert.deepEqual(await prefix({ sessionNamespace: '-', namespaceSince: '' }), []);
   assert.deepEqual(await prefix({ sessionNamespace: '0' }), ['SESSION.IN', '0']);
   for (const namespaceSince of ['2030-01-01', '2030-01-01T00:00', '2030-01-01 00:00:00.9Z', '2030-01-01T05:30:00+05:30',
     '2029-12-31T23:00-01', new Date(1_893_456_000_900)]) {
@@ -38,7 +37,7 @@ test('the selector has the name and the time in Unix seconds', async () => {
 });
 
 test('an invalid name or time is a configuration error', () => {
-  const create = (options) => () => new HoldfastStore('memory://', options);
+  const create = (options) => () => newStore('memory://', options);
   for (const namespace of ['-a', 'a:b', 'a@1', '{a}', 'a\n', 'ü', 'a'.repeat(65), 1]) {
     assert.throws(create({ sessionNamespace: namespace, namespaceSince: '2030-01-01' }), /option sessionNamespace must/);
   }
@@ -46,14 +45,14 @@ test('an invalid name or time is a configuration error', () => {
     new Date(1_893_456_000), new Date(1_893_456_000e6)]) {
     assert.throws(create({ sessionNamespace: 'a', namespaceSince }), /option namespaceSince must/);
   }
-  assert.throws(create({ namespaceSince: '2030-01-01' }), /requires the option sessionNamespace/);
+  assert.throws(create({ namespaceSince: '2030-01-01' }), /requires a name in the option sessionNamespace/);
 });
 
 test('the option namespace is ignored with a warning, as a leftover from another store', async () => {
   for (const namespace of ['shop', 'app:sess', 'a@1', 'a\n', 1, false]) {
     const [sent, logs] = [[], []];
     const options = { namespace, logger: { error: (line) => logs.push(line) } };
-    await new HoldfastStore({ sendCommand: async ([name]) => sent.push(name) }, options).destroy('id');
+    await newStore({ sendCommand: async ([name]) => sent.push(name) }, options).destroy('id');
     assert.deepEqual([sent, logs.length], [['SESSION.DESTROY'], 1]);
     assert.match(logs[0], /ignoring the option namespace/);
   }
@@ -65,7 +64,7 @@ test('a daemon without namespaces gives a clear error, and gets no unnamed comma
     sent.push(command[0]);
     throw new Error(`ERR unknown command '${command[0]}', with args beginning with: ${command.slice(1)}`);
   }
-  const store = new HoldfastStore({ sendCommand }, { sessionNamespace: 'a', logger: { error: (line) => logs.push(line) } });
+  const store = newStore({ sendCommand }, { sessionNamespace: 'a', logger: { error: (line) => logs.push(line) } });
   const error = await store.get(id).catch((caught) => caught);
   assert.match(error.message, /upgrade holdfastd/);
   assert.deepEqual([sent, logs.length, inspect([error, logs]).includes(id)], [['SESSION.IN'], 1, false]);
@@ -90,7 +89,7 @@ for (const [backend, url] of [['the daemon', process.env.APP_URL], ['memory://',
   test(`${backend}: no event, watch or lookup crosses namespaces`, async (t) => {
     const [user, apps] = [unique(), []];
     const hasEvent = ({ events }) => events.some((event) => event.user === user);
-    for (const namespace of [unique(), unique(), '']) {
+    for (const namespace of [unique(), unique(), '-']) {
       const app = { ...await site(t, { url, sessionNamespace: namespace }), events: [], hasEnded: false };
       app.store.onRevocation((event) => app.events.push(event));
       await until(() => app.events.length > 0);
@@ -140,7 +139,7 @@ test('a lock holds only in its namespace, even on a shared client', async (t) =>
 });
 
 test('length() counts one namespace, and clear() is refused there', async (t) => {
-  const apps = await Promise.all([unique(), unique(), ''].map((name) => site(t, { sessionNamespace: name })));
+  const apps = await Promise.all([unique(), unique(), '-'].map((name) => site(t, { sessionNamespace: name })));
   const user = unique();
   const visitors = await Promise.all(apps.map((app) => logIn(app, user)));
   await until(async () => await apps[0].store.length() === 1);
@@ -157,7 +156,7 @@ test("a previous store's sessions are adopted into the namespace, with a label",
     assert.deepEqual(await store.get(id), data);
     assert.deepEqual((await store.devices(user)).map(({ meta }) => JSON.parse(meta)), [{ app: label('test') }]);
   }
-  assert.deepEqual(await new HoldfastStore(client).devices(user), []);
+  assert.deepEqual(await newStore(client).devices(user), []);
 });
 
 test('the label comes from the current secret, or else from the cookie name and the database', async (t) => {
@@ -187,7 +186,7 @@ test('each ignored option is logged once, without its value', () => {
   ]) {
     const logs = [];
     const logger = { error: (line) => logs.push(line) };
-    for (let count = 0; count < 2; count += 1) new HoldfastStore({ ...options, logger }).close();
+    for (let count = 0; count < 2; count += 1) newStore({ ...options, logger }).close();
     assert.equal(logs.length, expected.length, `${logs}`);
     for (const [index, pattern] of expected.entries()) assert.match(logs[index], pattern);
     assert.doesNotMatch(`${logs}`, /hunter2/);

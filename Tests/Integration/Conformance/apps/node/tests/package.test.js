@@ -8,8 +8,8 @@ const net = require('node:net');
 const path = require('node:path');
 const { test } = require('node:test');
 const session = require('express-session');
-const { HoldfastStore, UnavailableError } = require('holdfast-sessions');
-const { call, connect, site, unique } = require('./support');
+const { UnavailableError } = require('holdfast-sessions');
+const { call, connect, newStore, site, unique } = require('./support');
 
 const { APP_URL, APP_PASSWORD_URL, HOLDFAST_PROJECT } = process.env;
 const library = (name) => require(path.join(path.dirname(require.resolve('holdfast-sessions')), 'lib', name));
@@ -24,13 +24,14 @@ function scratch(t) {
 test('ESM and CommonJS export the same classes', async () => {
   const esm = await import('holdfast-sessions');
   assert.deepEqual({ ...esm }, { ...require('holdfast-sessions') });
-  assert(new (require('holdfast-sessions/holdfast-store')(session))('memory://') instanceof session.Store);
+  const Store = require('holdfast-sessions/holdfast-store')(session);
+  assert(new Store('memory://', { sessionNamespace: 'shop' }) instanceof session.Store);
 });
 
 test('the entry file of earlier releases loads through a symlink', (t) => {
   const link = path.join(scratch(t), 'holdfast-store.js');
   fs.symlinkSync(`${HOLDFAST_PROJECT}/Sources/Drivers/node/holdfast-store.js`, link);
-  const store = new (require(link)(session))({ sendCommand() {} }, { idleSeconds: 900, days: 2 });
+  const store = new (require(link)(session))({ sendCommand() {} }, { sessionNamespace: '-', idleSeconds: 900, days: 2 });
   assert.deepEqual([store.idleSeconds, store.absoluteSeconds], [900, 172_800]);
 });
 
@@ -45,7 +46,7 @@ test('an invalid setting is named, and a password is not quoted', () => {
   const invalid = [{ url: 'http://:secret@127.0.0.1' }, { url: 'redis://:secret%@127.0.0.1' }, { url: '' },
     { limit: 0 }, { limitPolicy: 'drop' }, { bind: true }, { protocol: 4 }, { timeoutSeconds: -1 }, { client: {} }];
   for (const options of invalid) {
-    assert.throws(() => new HoldfastStore(options),
+    assert.throws(() => newStore(options),
       ({ message }) => message.includes(`option ${Object.keys(options)} must`) && !message.includes('secret'));
   }
 });
@@ -71,23 +72,24 @@ test('a server that is not holdfastd is reported without the session id', async 
     await once(server.listen(url), 'listening');
     t.after(() => server.close());
     const logs = [];
-    const store = new HoldfastStore({ url, logger: { error: (line) => logs.push(line) } });
+    const store = newStore({ url, logger: { error: (line) => logs.push(line) } });
     await assert.rejects(call(store, 'get', id), cause);
     assert.deepEqual(logs.map((line) => [cause.test(line), line.includes(id)]), [[true, false]]);
   }
 });
 
 test('an idle connection does not keep the process alive', () => {
-  const script = "new (require('holdfast-sessions').HoldfastStore)(process.argv[1]).devices('none').then(console.log)";
+  const script = `new (require('holdfast-sessions').HoldfastStore)(process.argv[1], { sessionNamespace: '-' })
+    .devices('none').then(console.log)`;
   assert.equal(execFileSync(process.execPath, ['-e', script, APP_PASSWORD_URL], { encoding: 'utf8' }), '[]\n');
 });
 
 test('a closed store reconnects, and a missing socket is an outage', async () => {
-  const store = new HoldfastStore(APP_URL);
+  const store = newStore(APP_URL);
   await store.devices('nobody');
   store.close();
   assert.deepEqual(await store.devices('nobody'), []);
-  await assert.rejects(new HoldfastStore(`${APP_URL}.missing`, { logger: quiet }).devices('nobody'), UnavailableError);
+  await assert.rejects(newStore(`${APP_URL}.missing`, { logger: quiet }).devices('nobody'), UnavailableError);
 });
 
 /** A RESP3 connection that presents maps as the given function builds them, as the newer clients do. */
@@ -113,7 +115,7 @@ const clients = {
 };
 for (const [name, makeClient] of Object.entries(clients)) {
   test(`the store works with ${name}`, async (t) => {
-    const { store, browser } = await site(t, { store: new HoldfastStore(await makeClient(t), { lock: true }) });
+    const { store, browser } = await site(t, { store: newStore(await makeClient(t), { lock: true }) });
     const [user, visitor] = [unique(), browser()];
     for (const count of [1, 2]) {
       assert.equal(await visitor.read(({ session: data }) => { data.n = (data.n ?? 0) + 1; return data.n; }), count);

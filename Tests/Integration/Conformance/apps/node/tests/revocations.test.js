@@ -6,8 +6,7 @@ const { execFileSync } = require('node:child_process');
 const { once } = require('node:events');
 const net = require('node:net');
 const { test } = require('node:test');
-const { HoldfastStore } = require('holdfast-sessions');
-const { call, connect, site, unique, until } = require('./support');
+const { call, connect, newStore, site, unique, until } = require('./support');
 
 const { APP_URL, APP_PASSWORD_URL } = process.env;
 const EVENTS = '__holdfast__:revocations';
@@ -42,7 +41,7 @@ async function scripted(t, intercept = (command, send) => send(command)) {
   const sendCommand = (command) => intercept(command, (each) => client.sendCommand(each))
     .finally(() => reads.push(command[1]));
   const url = `redis://127.0.0.1:${server.address().port}`;
-  const store = new HoldfastStore({ sendCommand }, { url, logger: { error: (line) => logs.push(line) } });
+  const store = newStore({ sendCommand }, { url, logger: { error: (line) => logs.push(line) } });
   t.after(() => {
     store.close();
     server.close();
@@ -234,14 +233,14 @@ test('a refused subscription is logged once and retried, and close() ends it', a
 });
 
 test('a callback keeps the process alive until it is canceled', () => {
-  const script = `const store = new (require('holdfast-sessions').HoldfastStore)(process.argv[1]);
+  const script = `const store = new (require('holdfast-sessions').HoldfastStore)(process.argv[1], { sessionNamespace: '-' });
     const cancel = store.onRevocation(() => setTimeout(() => { cancel(); console.log('done'); }, 200).unref());`;
   assert.match(execFileSync(process.execPath, ['-e', script, APP_URL], { encoding: 'utf8', timeout: 60_000 }), /done/);
 });
 
 test('events need a url and a callback', () => {
-  assert.throws(() => new HoldfastStore({ sendCommand() {} }).watch(unique(), () => {}), /option url/);
-  assert.throws(() => new HoldfastStore('memory://').onRevocation(), /must be a function/);
+  assert.throws(() => newStore({ sendCommand() {} }).watch(unique(), () => {}), /option url/);
+  assert.throws(() => newStore('memory://').onRevocation(), /must be a function/);
 });
 
 test('length() counts the sessions, clear() revokes them, and all() explains its error', async (t) => {
@@ -252,7 +251,7 @@ test('length() counts the sessions, clear() revokes them, and all() explains its
   await call(app.store, 'clear');
   assert.deepEqual([await app.store.length(), await visitor.read(who)], [0, undefined]);
   const sendCommand = async (command) => sent.push(command) && [3, 'pending'];
-  assert.deepEqual([await new HoldfastStore({ sendCommand }).clear(), sent],
+  assert.deepEqual([await newStore({ sendCommand }).clear(), sent],
     [{ count: 3, state: 'pending' }, [['SESSION.LOGOUTALL', '*']]]);
   await device(real);
   await until(async () => await real.store.length() > 0);

@@ -14,6 +14,11 @@ const { createClient } = require('redis');
 const unique = () => crypto.randomBytes(16).toString('hex');
 const call = (object, name, ...args) => promisify(object[name]).apply(object, args);
 
+/** Takes the store's arguments. The namespace is `-` unless they have one. */
+function newStore(target, options) {
+  return new HoldfastStore(target, { sessionNamespace: target.sessionNamespace ?? '-', ...options });
+}
+
 /** The limit is shorter than a watch's periodic read, so that read cannot make up for a lost event. */
 async function until(condition) {
   const deadline = Date.now() + 25_000;
@@ -34,7 +39,7 @@ async function connect(t) {
 async function site(t, { store: given, isBare = false, middleware = {}, before = [], after = [], ...options } = {}) {
   const logs = [];
   const logger = { error: (line) => logs.push(line) };
-  const store = given ?? new HoldfastStore({ url: process.env.APP_URL, logger, ...options });
+  const store = given ?? newStore({ url: process.env.APP_URL, logger, ...options });
   const settings = { secret: 'test', cookie: { maxAge: 600_000, sameSite: 'lax' }, ...middleware };
   const passport = new Passport();
   passport.serializeUser((user, done) => done(null, user));
@@ -80,4 +85,4 @@ async function site(t, { store: given, isBare = false, middleware = {}, before =
   return { app, server, store, logs, browser };
 }
 
-module.exports = { call, connect, site, unique, until };
+module.exports = { call, connect, newStore, site, unique, until };

@@ -194,7 +194,7 @@ class RackAppTest < Minitest::Test
   def test_a_lookup_finds_another_session_with_or_without_a_request
     other = visitor
     other.visit { |session| session['a'] = 1 }
-    store = store_class.new(nil, url: ENV.fetch('APP_URL'))
+    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'))
     id = Rack::Session::SessionId.new(other.id)
     assert_equal({ 'a' => 1 }, store.find_session(nil, id).last)
     found = logged_in(unique).visit { |session, env| session.to_hash && store.find_session(Rack::Request.new(env), id) }
@@ -206,7 +206,7 @@ class RackAppTest < Minitest::Test
   def test_a_lookup_in_a_job_ignores_the_binding
     [ENV.fetch('APP_URL'), 'memory://'].each do |url|
       browser = log_in(visitor(url:, bind: :enforce), user: unique, admin: admin = unique)
-      store = store_class.new(nil, url:, key: 'sid')
+      store = store_class.new(nil, session_namespace: '-', url:, key: 'sid')
       own = Rack::Request.new('HTTP_COOKIE' => "sid=#{browser.id}", 'REMOTE_ADDR' => '192.0.2.1')
       assert_equal([2, 0], [nil, own].map { store.find_session(_1, browser.id).last.size })
       HoldfastSession.logout_everywhere("admin:#{admin}")
@@ -219,7 +219,7 @@ class RackAppTest < Minitest::Test
     elsewhere = { 'REMOTE_ADDR' => '192.0.2.1' }
     [ENV.fetch('APP_URL'), 'memory://'].product([true, false]) do |url, passes_request|
       id = logged_in(user = unique, url:, bind: :enforce).id
-      store = store_class.new(nil, url:, key: 'sid')
+      store = store_class.new(nil, session_namespace: '-', url:, key: 'sid')
       look = ->(_, env) { store.find_session((Rack::Request.new(env) if passes_request), id).last.size }
       viewers = [nil, unique, user].map do |name|
         visitor(url:, bind: :enforce).tap { _1.visit(elsewhere) { |_, env| env['warden'].set_user(name) if name } }
@@ -231,14 +231,14 @@ class RackAppTest < Minitest::Test
 
   def test_a_lookup_for_a_request_outside_the_middleware_checks_the_binding
     id = logged_in(unique, bind: :enforce).id
-    store = store_class.new(nil, url: ENV.fetch('APP_URL'), key: 'sid')
+    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'), key: 'sid')
     requests = %w[127.0.0.1 192.0.2.1].map { Rack::Request.new('REMOTE_ADDR' => _1) }
     assert_equal([1, 0], requests.map { store.find_session(_1, id).last.size })
   end
 
   def test_a_lookup_works_with_an_older_daemon
     browser = logged_in(unique)
-    store = store_class.new(nil, url: ENV.fetch('APP_URL'), logger: Logger.new(log))
+    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'), logger: Logger.new(log))
     assert_equal [1, ''], [with_older_daemon { store.find_session(nil, browser.id).last.size }, log.string]
   end
 

@@ -17,7 +17,7 @@ class RackCopiedLoginsTest < Minitest::Test
         yield user, env, browser
       end
       page = keys.reduce(innermost) do |nested, key|
-        site = HoldfastSession.new(PAGE, url: ENV.fetch('APP_URL'), key:, **options)
+        site = HoldfastSession.new(PAGE, url: ENV.fetch('APP_URL'), session_namespace: '-', key:, **options)
         ->(_, env) { assert_equal 200, site.call(env.send(pass, 'test.page' => nested)).first }
       end
       browser.visit(&page)
@@ -45,7 +45,7 @@ class RackCopiedLoginsTest < Minitest::Test
   end
 
   def test_the_lock_lasts_until_a_revoked_copy_is_removed
-    site = HoldfastSession.new(PAGE, url: ENV.fetch('APP_URL'), key: 'mounted', lock: true)
+    site = HoldfastSession.new(PAGE, url: ENV.fetch('APP_URL'), session_namespace: '-', key: 'mounted', lock: true)
     inner = logged_in(unique)
     outer = log_in(visitor, admin: admin = unique)
     unlocks = []
@@ -100,7 +100,7 @@ class RackCopiedLoginsTest < Minitest::Test
   end
 
   def test_a_revocation_covers_the_copy_of_a_helpers_login
-    site = HoldfastSession.new(PAGE, url: ENV.fetch('APP_URL'), key: 'mounted')
+    site = HoldfastSession.new(PAGE, url: ENV.fetch('APP_URL'), session_namespace: '-', key: 'mounted')
     %i[stored pending revoked].product(%i[merge update]) do |state, pass|
       browser = visitor
       user = unique

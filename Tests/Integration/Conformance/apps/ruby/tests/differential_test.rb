@@ -38,7 +38,9 @@ class RackDifferentialTest < Minitest::Test
 
   def stock = @stock ||= store(stock_class, threadsafe: false, redis_server: { path: ENV.fetch('APP_URL') })
 
-  def current = @current ||= store(store_class, url: ENV.fetch('APP_URL'), logger: Logger.new(log))
+  def current
+    @current ||= store(store_class, url: ENV.fetch('APP_URL'), session_namespace: '-', logger: Logger.new(log))
+  end
 
   def previous
     load_previous_release unless defined?(PreviousSession)

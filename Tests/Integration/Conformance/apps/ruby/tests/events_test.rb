@@ -153,7 +153,8 @@ class SubscriptionTest < Minitest::Test
 
   def setup
     @backend = Backend.new
-    @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new(logger: Logger.new(log)), @backend)
+    settings = Holdfast::Sessions::Settings.new(session_namespace: '-', logger: Logger.new(log))
+    @client = Holdfast::Sessions::Client.new(settings, @backend)
     @ended = []
     @events = []
     @subscription = Holdfast::Sessions::Subscription.new(@client)

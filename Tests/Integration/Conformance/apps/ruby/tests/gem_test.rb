@@ -14,12 +14,13 @@ class GemTest < Minitest::Test
 
   def client_with(&)
     backend = Object.new.tap { _1.define_singleton_method(:call, &) }
-    Holdfast::Sessions::Client.new(Settings.new(logger: Logger.new(log)), backend)
+    Holdfast::Sessions::Client.new(Settings.new(session_namespace: '-', logger: Logger.new(log)), backend)
   end
 
   def test_addresses_are_parsed
-    assert_equal '/run/a b.sock', Settings.new(url: 'unix:///run/a%20b.sock').redis_options[:path]
-    options = Settings.new(url: 'rediss://:p%40s+s@[::1]:7000').redis_options
+    options = Settings.new(session_namespace: '-', url: 'unix:///run/a%20b.sock').redis_options
+    assert_equal '/run/a b.sock', options[:path]
+    options = Settings.new(session_namespace: '-', url: 'rediss://:p%40s+s@[::1]:7000').redis_options
     assert_equal ['::1', 7000, true, 'p@s+s'], options.values_at(:host, :port, :ssl, :password)
   end
 
@@ -102,7 +103,7 @@ class GemTest < Minitest::Test
   def count_with(driver, id)
     output, status = Open3.capture2('ruby', '-rrack', '-rrack/mock', '-r', driver, '-e', <<~RUBY, id.to_s)
       page = ->(env) { [200, {}, [(env['rack.session']['n'] = env['rack.session']['n'].to_i + 1) && env['rack.session'].id.to_s]] }
-      app = HoldfastSession.new(page, socket: ENV['APP_URL'], key: 'sid')
+      app = HoldfastSession.new(page, socket: ENV['APP_URL'], key: 'sid', session_namespace: '-')
       print Rack::MockRequest.new(app).get('/', 'HTTP_COOKIE' => "sid=\#{ARGV[0]}").body
     RUBY
     assert_predicate status, :success?

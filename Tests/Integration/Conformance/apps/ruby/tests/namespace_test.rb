@@ -13,8 +13,8 @@ class NamespaceTest < Minitest::Test
 
   def test_no_cookie_limit_or_logout_crosses
     user = unique
-    browsers = ['shop', 'blog', nil].map { log_in(visitor(session_namespace: _1, limit: 1), user:, admin: user) }
-    assert_equal([{}, {}], ['blog', nil].map { browsers.first.copy(app(session_namespace: _1)).data })
+    browsers = ['shop', 'blog', '-'].map { log_in(visitor(session_namespace: _1, limit: 1), user:, admin: user) }
+    assert_equal([{}, {}], ['blog', '-'].map { browsers.first.copy(app(session_namespace: _1)).data })
     # The helper must use the request's app, not the newest one.
     assert_equal 1, browsers.first.visit { HoldfastSession.logout_everywhere("admin:#{user}").count }.value
     assert_equal([[nil, nil], [user, user], [user, user]], browsers.map { users(_1) })

@@ -17,13 +17,14 @@ class OptionsTest < Minitest::Test
     [Time.at(86_400), Date.new(1970, 1, 2), '1970-01-02', '1970-01-02T00:00', '1970-01-02T01:00:00.5+01:00'].each do
       assert_equal 'shop@86400', Settings.new(session_namespace: :shop, namespace_since: _1).selector
     end
-    assert_nil Settings.new(session_namespace: '', namespace_since: '').selector
+    assert_nil Settings.new(session_namespace: '-', namespace_since: '').selector
   ensure
     ENV['TZ'] = zone
   end
 
   def test_namespace_since_needs_a_valid_name_and_time
-    [*[nil, 'a:b', "a\n", 'a' * 65].product([Time.now]), *['a'].product(['soon', '2030-02-30', 5])].each do |name, time|
+    names = [nil, '-', 'a:b', "a\n", 'a' * 65]
+    [*names.product([Time.now]), *['a'].product(['soon', '2030-02-30', 5])].each do |name, time|
       assert_raises(ArgumentError) { app(session_namespace: name, namespace_since: time) }
     end
   end

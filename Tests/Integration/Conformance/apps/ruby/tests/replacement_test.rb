@@ -159,7 +159,7 @@ class RackReplacementTest < Minitest::Test
   def test_a_write_by_id_refuses_a_login_and_revokes_at_a_logout
     browser = logged_in(unique)
     data = browser.data
-    store = store_class.new(nil, url: ENV.fetch('APP_URL'))
+    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'))
     refute store.write_session(nil, browser.id, data.merge('warden.user.admin.key' => 1), {})
     assert_equal data, browser.data
     store.write_session(nil, browser.id, { 'a' => 1 }, {})

@@ -63,7 +63,7 @@ module Support
 
   def app(**options)
     warden = Warden::Manager.new(PAGE) { |config| config.failure_app = ->(_) { [401, {}, []] } }
-    store = store_class.new(warden, { url: ENV.fetch('APP_URL'), key: 'sid', same_site: :lax,
+    store = store_class.new(warden, { url: ENV.fetch('APP_URL'), key: 'sid', session_namespace: '-',
                                       logger: Logger.new(log), **options })
     store_class == HoldfastSession ? store : ActionDispatch::Cookies.new(store)
   end
