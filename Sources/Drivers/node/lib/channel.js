@@ -8,9 +8,7 @@ const { subscribe } = require('./subscription');
 /** @typedef {{ name: string, send(command: string[]): Promise<any>, close?(reason?: Error): void }} Transport */
 
 // These replies are part of normal operation, so they are not logged.
-const EXPECTED_CODES = [
-  'NOSESSION', 'BINDMISMATCH', 'CONFLICT', 'IDTAKEN', 'NOKEY', 'SESSIONLIMIT', 'UNREPLICATED', 'LOCKBUSY',
-];
+const EXPECTED_CODES = ['NOSESSION', 'BINDMISMATCH', 'CONFLICT', 'IDTAKEN', 'NOKEY', 'SESSIONLIMIT', 'LOCKBUSY'];
 const LOG_REPEAT_MILLISECONDS = 1000;
 
 /**

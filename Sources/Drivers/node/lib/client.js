@@ -101,7 +101,7 @@ class Client {
    */
   async set(id, data, options, retries) {
     try {
-      await this.channel.send(['SESSION.SET', id, data, ...words(options)], retries).catch(ignoring('UNREPLICATED'));
+      await this.channel.send(['SESSION.SET', id, data, ...words(options)], retries);
       return true;
     } catch (error) {
       return ignoring('NOSESSION')(error) ?? false;
@@ -117,7 +117,7 @@ class Client {
       await this.channel.send(['SESSION.SET', id, data, ...words(options), 'UNLOCK']);
     } catch (error) {
       if (isUnknownOption(error)) return this.set(id, data, options);
-      return hasCode(error, 'UNREPLICATED') || (ignoring('NOSESSION')(error) ?? false);
+      return ignoring('NOSESSION')(error) ?? false;
     }
     didUnlock();
     return true;
@@ -125,8 +125,7 @@ class Client {
 
   /** @type {(id: string, options: Options) => Promise<void>} */
   async touch(id, options) {
-    await this.channel.send(['SESSION.TOUCH', id, ...words(options)])
-      .catch(ignoring('UNREPLICATED', 'NOSESSION', 'BINDMISMATCH'));
+    await this.channel.send(['SESSION.TOUCH', id, ...words(options)]).catch(ignoring('NOSESSION', 'BINDMISMATCH'));
   }
 
   /** @type {(id: string, options: Options) => Promise<boolean>} False if the session is gone. */
@@ -142,7 +141,7 @@ class Client {
   getKey(key) { return this.channel.send(['GET', key]).catch(ignoring('WRONGTYPE')); }
 
   /** @param {string} key */
-  async deleteKey(key) { await this.channel.send(['DEL', key]).catch(ignoring('UNREPLICATED')); }
+  async deleteKey(key) { await this.channel.send(['DEL', key]); }
 
   /** @type {(key: string, options: Options) => Promise<void>} */
   async import(key, options) {

@@ -6,7 +6,7 @@ module Holdfast
     # The SESSION.* commands, over a connection or the in-memory backend.
     class Client
       # These replies are part of normal operation, so they are not logged.
-      EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT UNREPLICATED].freeze
+      EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT].freeze
       DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
       HANDLE_INDEX = 11
       UNUSED_ID = '0' * 32
@@ -82,13 +82,11 @@ module Holdfast
         ignoring('NOSESSION') { create(data, **options, ifnotrevoked: true) ? :created : :taken } || :revoked
       end
 
-      # Returns the new version, true if that is unknown, or false if the session is gone.
-      def set(id, data, **options)
-        ignoring('NOSESSION') { ignoring('UNREPLICATED') { call('SESSION.SET', id, data, **options) } || true } || false
-      end
+      # Returns the new version, or false if the session is gone.
+      def set(id, data, **options) = ignoring('NOSESSION') { call('SESSION.SET', id, data, **options) } || false
 
       def touch(id, **options)
-        ignoring('UNREPLICATED', 'NOSESSION', 'BINDMISMATCH') { call('SESSION.TOUCH', id, **options) }
+        ignoring('NOSESSION', 'BINDMISMATCH') { call('SESSION.TOUCH', id, **options) }
       end
 
       # Returns :moved, :conflict or :gone.

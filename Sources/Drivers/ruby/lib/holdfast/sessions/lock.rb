@@ -61,7 +61,7 @@ module Holdfast
 
       # Like Client#set, and releases the lock if it can. `release` must still follow.
       def write(id, data, **options)
-        @client.set(id, data, **options, token:, unlock: true).tap { |version| stop if version.is_a?(Integer) }
+        @client.set(id, data, **options, token:, unlock: true).tap { |version| stop if version }
       rescue UnknownOptionError
         @client.set(id, data, **options, token:)
       end

@@ -4,6 +4,27 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { HoldfastStore } = require('holdfast-sessions');
+const { call, connect, newStore, site, unique } = require('./support');
+
+const put = (key, value) => (request) => { request.session[key] = value; };
+const who = (request) => request.user;
+
+async function logIn({ browser }, user = unique()) {
+  const visitor = browser();
+  const id = await visitor.read((request) => call(request, 'login', user).then(() => request.sessionID));
+  return Object.assign(visitor, { id, user });
+}
+
+/** Starts an app whose commands fail with UNREPLICATED while their name is in `failing`. */
+async function unreplicatedSite(t, { middleware, ...options } = {}) {
+  const [client, failing] = [await connect(t), new Set()];
+  async function sendCommand(command) {
+    if (failing.has(command[0])) throw new Error('UNREPLICATED by 0 replicas');
+    return client.sendCommand(command);
+  }
+  const store = newStore({ sendCommand }, { logger: { error() {} }, ...options });
+  return { failing, ...await site(t, { store, middleware }) };
+}
 
 test('a namespace is required', () => {
   for (const url of [process.env.APP_URL, 'memory://']) {
@@ -11,4 +32,24 @@ test('a namespace is required', () => {
       assert.throws(() => new HoldfastStore({ url, sessionNamespace }), /sessionNamespace.*"shop".*"-"/);
     }
   }
+});
+
+test('an unreplicated change is an outage', async (t) => {
+  const pages = { 'SESSION.SET': put('a', 1), 'SESSION.TOUCH': ({ session }) => { session.cookie.maxAge = 60_000; } };
+  for (const lock of [false, true]) {
+    const app = await unreplicatedSite(t, { lock, lockWaitSeconds: 0 });
+    for (const [name, page] of Object.entries(pages)) {
+      const visitor = await logIn(app);
+      app.failing.add(name);
+      const { status, headers } = await visitor.visit(page);
+      app.failing.clear();
+      assert.deepEqual([status, headers['retry-after'], await visitor.read(who)], [503, '2', visitor.user]);
+    }
+  }
+});
+
+test('a logout fails if the deletion in the previous store is unreplicated', async (t) => {
+  const { failing, store } = await unreplicatedSite(t, { migrate: true });
+  failing.add('DEL');
+  await assert.rejects(store.destroy(unique()), { status: 503 });
 });

@@ -18,6 +18,22 @@ class RackDefaultsTest < Minitest::Test
     end
     assert_includes run_alone('HoldfastSession.socket'), 'set the option session_namespace'
   end
+
+  def test_an_unreplicated_change_is_an_outage
+    pages = { 'SESSION.SET' => ->(session) { session['a'] = 1 },
+              'SESSION.TOUCH' => ->(session) { session.options[:expire_after] = 60 } }
+    pages.to_a.product([false, true]) do |(name, page), lock|
+      browser = logged_in(user = unique, lock:, lock_wait: 0)
+      result = failing(name, 'UNREPLICATED by 0 replicas') { browser.visit(&page) }
+      assert_equal [503, '2', [], user], [result.status, result.headers['retry-after'], result.cookies, browser.user]
+    end
+  end
+
+  def test_an_interrupted_read_leaves_no_reply_for_the_next_command
+    app
+    assert_raises(Timeout::Error) { Timeout.timeout(0.1) { HoldfastSession.ask('BLPOP', unique, 1) } }
+    assert_equal 'next', HoldfastSession.ask('ECHO', 'next')
+  end
 end
 
 # The same with Rails' session object and cookie jar.
