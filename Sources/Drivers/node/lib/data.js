@@ -32,13 +32,16 @@ function merge(mine, base, theirs) {
 }
 
 /**
- * Whether `mine` and `theirs` have changed one of the app's keys in different ways. All three are JSON objects.
- * @type {(mine: string, base: string, theirs: string) => boolean}
+ * Returns the two new values, as JSON, of each of the app's keys that both `mine` and `theirs` have changed. All three
+ * are JSON objects.
+ * @type {(mine: string, base: string, theirs: string) => string[][]}
  */
-function overwrites(mine, base, theirs) {
-  const all = [mine, base, theirs].map((text) => new Map(Object.entries(JSON.parse(text))));
-  return [...all[0].keys(), ...all[1].keys()]
-    .some((key) => key !== 'cookie' && new Set(all.map((each) => JSON.stringify(each.get(key)))).size === 3);
+function collisions(mine, base, theirs) {
+  const all = [base, mine, theirs].map((text) => new Map(Object.entries(JSON.parse(text))));
+  return [...new Set([...all[0].keys(), ...all[1].keys()])].flatMap((key) => {
+    const [before, ...after] = all.map((each) => JSON.stringify(each.get(key)));
+    return key === 'cookie' || after.includes(before) ? [] : [after];
+  });
 }
 
 /**
@@ -106,5 +109,5 @@ function serialize(session, storedCookie) {
 }
 
 module.exports = {
-  cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, overwrites, parseObject, serialize,
+  collisions, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize,
 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const crypto = require('node:crypto');
-const { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, overwrites, parseObject } = require('./data');
+const { collisions, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject } = require('./data');
 const { HoldfastError, SessionBusyError, hasCode, ignoring } = require('./errors');
 const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
@@ -332,10 +332,12 @@ class Lifecycle {
 
   /** @type {(visit: Visit | undefined, mine: string, base: string, theirs: string) => void} */
   #checkOverwrite(visit, mine, base, theirs) {
-    if (!overwrites(mine, base, theirs)) return;
-    if (visit?.expectsLock && !visit.lock) {
+    const values = collisions(mine, base, theirs);
+    // Equal values count too: two increments of a counter store the same number.
+    if (values.length > 0 && visit?.expectsLock && !visit.lock) {
       throw new SessionBusyError('LOCKBUSY another request changed the same session key while this one had no lock');
     }
+    if (values.every(([own, other]) => own === other)) return;
     warnOnce(this.#settings.logger, 'two requests had a conflict over one session key, and the earlier change was '
       + 'overwritten; set the option lock, and lock in every route that changes the session');
   }

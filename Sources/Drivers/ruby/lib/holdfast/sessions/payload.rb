@@ -39,10 +39,13 @@ module Holdfast
         nil
       end
 
-      # Whether `mine` and `theirs` have changed one key of `base` in different ways. All three are JSON objects.
-      def self.overwrites?(mine, base, theirs)
-        all = [mine, base, theirs].map { |text| JSON.parse(text) }
-        ((all[0].keys | all[1].keys) - OWN_KEYS).any? { |key| all.map { |data| data[key] }.uniq.size == 3 }
+      # The two new values of each key of `base` that both `mine` and `theirs` have changed. All three are JSON objects.
+      def self.collisions(mine, base, theirs)
+        mine, base, theirs = [mine, base, theirs].map { |text| JSON.parse(text) }
+        ((mine.keys | base.keys) - OWN_KEYS).filter_map do |key|
+          values = [mine[key], theirs[key]]
+          values if values.none? { |value| value.eql?(base[key]) }
+        end
       end
 
       # Applies the difference between `base` and `mine` to `theirs`, key by key. All four are JSON objects.

@@ -160,8 +160,11 @@ module Holdfast
       def lacks_lock? = @forbids_overwrites && !@lock
 
       def check_overwrite(text, stored)
-        return unless Payload.overwrites?(text, @text, stored.data)
+        collisions = Payload.collisions(text, @text, stored.data)
+        return if collisions.empty?
+        # Equal values count too: two increments of a counter store the same number.
         raise SessionBusyError, 'LOCKBUSY another request changed the same session key meanwhile' if lacks_lock?
+        return if collisions.all? { |mine, theirs| mine == theirs }
 
         @client.settings.warn_once('two requests had a conflict over one session key, and the earlier change was ' \
                                    'overwritten; set the option lock, and lock wherever the session changes')

@@ -53,3 +53,18 @@ test('a logout fails if the deletion in the previous store is unreplicated', asy
   failing.add('DEL');
   await assert.rejects(store.destroy(unique()), { status: 503 });
 });
+
+test('one of two equal increments fails if it lacks the lock', async (t) => {
+  const increment = ({ session }) => { session.n = (session.n ?? 0) + 1; };
+  for (const [lock, expected] of [[true, 503], [false, 200]]) {
+    const store = newStore(process.env.APP_URL, { lock });
+    t.after(() => store.close());
+    const visitor = await logIn(await site(t, { store }));
+    const unlocked = await site(t, { store, before: [store.withoutLock()] });
+    const { status } = await unlocked.browser(visitor.cookie).visit(async (request) => {
+      increment(request);
+      await visitor.visit(increment);
+    });
+    assert.deepEqual([status, await visitor.read(({ session }) => session.n)], [expected, 1]);
+  }
+});

@@ -34,6 +34,19 @@ class RackDefaultsTest < Minitest::Test
     assert_raises(Timeout::Error) { Timeout.timeout(0.1) { HoldfastSession.ask('BLPOP', unique, 1) } }
     assert_equal 'next', HoldfastSession.ask('ECHO', 'next')
   end
+
+  def test_one_of_two_equal_increments_fails_if_it_lacks_the_lock
+    [[true, false, 503], [true, true, 503], [false, false, 200]].each do |lock, renew, status|
+      browser = logged_in(unique, lock:)
+      result = browser.visit do |session|
+        session.options[:lock] = false
+        session['n'] = session['n'].to_i + 1
+        session.options[:renew] = renew
+        Thread.new { browser.copy.visit { |other| other['n'] = other['n'].to_i + 1 } }.join
+      end
+      assert_equal [status, 1], [result.status, browser.data['n']]
+    end
+  end
 end
 
 # The same with Rails' session object and cookie jar.
