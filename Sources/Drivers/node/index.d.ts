@@ -125,12 +125,12 @@ export class HoldfastError extends Error {
   code: string;
   /** The HTTP status that Express sends for this error. */
   status: number;
+  /** The headers that Express sends for this error. */
+  headers: Record<string, string>;
 }
 
 /** Sessions are temporarily unavailable. Express sends status 503 with `Retry-After`. */
-export class UnavailableError extends HoldfastError {
-  headers: Record<string, string>;
-}
+export class UnavailableError extends HoldfastError {}
 
 /** Another request held the session's lock for too long, or changed the same key while this one had no lock. */
 export class SessionBusyError extends UnavailableError {}

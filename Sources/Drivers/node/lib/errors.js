@@ -6,6 +6,8 @@ const OUTAGE_CODES = new Set(['NOMASTER', 'OVERLOADED', 'UNCERTAIN', 'UNREPLICAT
 /** The message starts with the error code. Express reads `status` and `headers`. */
 class HoldfastError extends Error {
   status = 500;
+  /** @type {Record<string, string>} */
+  headers = { 'Cache-Control': 'no-store' };
 
   /** @param {string} message */
   constructor(message) {
@@ -17,7 +19,7 @@ class HoldfastError extends Error {
 
 class UnavailableError extends HoldfastError {
   status = 503;
-  headers = { 'Retry-After': '2' };
+  headers = { 'Cache-Control': 'no-store', 'Retry-After': '2' };
 }
 
 class SessionBusyError extends UnavailableError {}

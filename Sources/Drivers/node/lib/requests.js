@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
+const { guardCookie, makePrivate } = require('./cookies');
 const { dataKeys } = require('./data');
 const { readOptions } = require('./lifecycle');
 const { Locks } = require('./locks');
@@ -100,6 +101,7 @@ class Requests {
     if (visit.isWatched || !response || response.headersSent) return;
     visit.isWatched = true;
     visit.watchPassport();
+    guardCookie(visit);
     holdOutput(response, {
       save: () => (this.#hasWork(visit) ? this.#commit(visit) : undefined),
       finish: () => this.#finish(visit),
@@ -179,9 +181,13 @@ class Requests {
     for (const cookie of hasLoggedOut ? this.#settings.rememberCookies : []) {
       const { name, ...options } = typeof cookie === 'string' ? { name: cookie } : cookie;
       response.clearCookie(name, options);
+      makePrivate(visit);
     }
     // A browser that kept the id which this request has superseded could store nothing for ten seconds.
-    if (superseded && !request.session) visit.deleteCookie(superseded);
+    if (superseded && !request.session) {
+      visit.deleteCookie(superseded);
+      makePrivate(visit);
+    }
     if (!snapshot || !request.session) return;
     const isUnsaved = !snapshot.isStored && (snapshot.needsData || snapshot.isRetired || snapshot.predecessor);
     // store.generate() leaves the old session live, so only a new cookie takes the browser out of it.

@@ -104,8 +104,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
         this.#requests.close(visit);
       });
       return this.#asReader(visit, () => middleware(request, response, (/** @type {any} */ error) => {
-        const retryAfter = error?.status === 503 && error.headers?.['Retry-After'];
-        if (retryAfter) visit.response?.setHeader('Retry-After', retryAfter);
+        const headers = error instanceof HoldfastError ? error.headers : {};
+        for (const [name, value] of Object.entries(headers)) visit.response?.setHeader(name, value);
         next(error);
       }));
     };

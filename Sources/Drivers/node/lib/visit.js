@@ -11,7 +11,8 @@ const visits = new WeakMap();
 class Visit {
   /**
    * Known only to `store.middleware()`.
-   * @type {{ rolling?: boolean, saveUninitialized?: boolean, genid?: (request: any) => string } | undefined}
+   * @type {{ rolling?: boolean, saveUninitialized?: boolean, genid?: (request: any) => string, cookie?: any }
+   *   | undefined}
    */
   options;
   /** @type {import('./snapshot').Snapshot | undefined} The snapshot of the newest session object. */
@@ -35,6 +36,8 @@ class Visit {
   isInPassportLogin = false;
   isWatched = false;
   isClosed = false;
+  /** The response sets or deletes one of the store's cookies. */
+  isPrivate = false;
   hasWritten = false;
   hasFailed = false;
   hasLoggedOut = false;

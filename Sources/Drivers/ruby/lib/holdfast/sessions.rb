@@ -43,6 +43,7 @@ require_relative 'sessions/subscription'
 require_relative 'sessions/automatic_revocation'
 require_relative 'sessions/account_changes'
 require_relative 'sessions/helpers'
+require_relative 'sessions/cache_control'
 require_relative 'sessions/rack_store'
 require_relative 'sessions/rails_store' if defined?(ActionDispatch)
 require_relative 'sessions/railtie' if defined?(Rails::Railtie)

@@ -3,13 +3,15 @@
 
 # Rack middleware for Holdfast's native sessions. It takes Rack's cookie options and those in README.md.
 #
-#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', session_namespace: 'shop', secure: true, same_site: :lax
+#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', session_namespace: 'shop'
 class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   extend Holdfast::Sessions::Helpers
 
   # The maximum attempts of a login or an id rotation that conflicts with other writes.
   MERGES_MAX = 200
   RETRY_AFTER_SECONDS = 2
+  ERROR_HEADERS = { 'content-type' => 'text/plain', 'cache-control' => 'no-store' }.freeze
+  private_constant :ERROR_HEADERS
 
   # Rack does not tell a store about `clear`, after which apps expect a new id.
   module ClearRevokesId
@@ -23,7 +25,9 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   def initialize(app, options = {})
     @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new({ key: Rack::RACK_SESSION, **options }))
     Holdfast::Sessions::Helpers.client = @client
-    super(app, options.except(*Holdfast::Sessions::Settings::OPTIONS.keys))
+    @has_same_site = options.key?(:same_site)
+    # Rack's default for `secure` is false, which would look like the app's choice.
+    super(app, { secure: nil, **options.except(*Holdfast::Sessions::Settings::OPTIONS.keys) })
   end
 
   def context(env, app = @app)
@@ -134,12 +138,12 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   end
 
   def rejected(request, _error)
-    Rack::Response.new(request.head? ? [] : ["Too many sessions\n"], 409, { 'content-type' => 'text/plain' }).finish
+    Rack::Response.new(request.head? ? [] : ["Too many sessions\n"], 409, ERROR_HEADERS.dup).finish
   end
 
   def unavailable(request, visit)
     response = Rack::Response.new(request.head? ? [] : ["Service Unavailable\n"], 503,
-                                  { 'content-type' => 'text/plain', 'retry-after' => RETRY_AFTER_SECONDS.to_s })
+                                  ERROR_HEADERS.merge('retry-after' => RETRY_AFTER_SECONDS.to_s))
     set_cookie(request, response, cookie_after_failure(request, response, visit)) if visit.new_id?
     response.finish
   end
@@ -155,12 +159,25 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     @client.settings[:remember_cookies].each do |cookie|
       options = { path: '/' }.merge(cookie.is_a?(Hash) ? cookie : { name: cookie })
       delete_cookie(request, response, options[:name].to_s, options.except(:name))
+      Holdfast::Sessions::CacheControl.make_private(response.headers)
     end
   end
 
   def delete_cookie(_request, response, name, options) = response.delete_cookie(name, options)
 
   def set_cookie(request, response, cookie)
-    super if visit_of(request).sends_cookie?
+    return unless (cookie[:expires] || request.cookies[key] != cookie[:value]) && visit_of(request).sends_cookie?
+
+    cookie[:secure] = https?(request) if cookie[:secure].nil?
+    cookie[:same_site] = default_same_site(request) if cookie[:same_site].nil? && !@has_same_site
+    add_cookie(request, response, cookie)
+    Holdfast::Sessions::CacheControl.make_private(response.headers)
   end
+
+  def add_cookie(_request, response, cookie) = response.set_cookie(key, cookie)
+
+  # A forged header can only make the sender's own cookie stricter.
+  def https?(request) = request.ssl? || request.get_header('HTTP_X_FORWARDED_PROTO').to_s.match?(/\Ahttps\b/i)
+
+  def default_same_site(_request) = :lax
 end

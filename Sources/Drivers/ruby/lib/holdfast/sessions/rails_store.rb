@@ -10,6 +10,12 @@ class HoldfastRailsSession < HoldfastSession
   include ActionDispatch::Session::StaleSessionCheck
   include ActionDispatch::Session::SessionObject
 
+  def initialize(app, options = {})
+    super(app, options.dup)
+    # Rails adds a `same_site` of its own, which may yield nothing.
+    @has_same_site = options.key?(:same_site)
+  end
+
   def generate_sid = Rack::Session::SessionId.new(super)
 
   private
@@ -19,8 +25,14 @@ class HoldfastRailsSession < HoldfastSession
 
   def delete_cookie(request, _response, name, options) = request.cookie_jar.delete(name, options)
 
-  def set_cookie(request, _response, cookie)
-    request.cookie_jar[key] = cookie if visit_of(request).sends_cookie?
+  def add_cookie(request, _response, cookie) = (request.cookie_jar[key] = cookie)
+
+  # The cookie jar drops a secure cookie unless Rails itself sees HTTPS.
+  def https?(request) = request.ssl?
+
+  def default_same_site(request)
+    setting = request.get_header('action_dispatch.cookies_same_site_protection')
+    (setting.respond_to?(:call) ? setting.call(request) : setting) || :lax
   end
 end
 

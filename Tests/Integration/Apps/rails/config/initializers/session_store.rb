@@ -7,7 +7,7 @@ else
   Rails.application.config.session_store(
     :holdfast,
     url: ENV.fetch('APP_URL'), session_namespace: 'shop', indifferent_keys: true,
-    key: '_app_session', same_site: :lax,
+    key: '_app_session',
     on_revoke: ->(id) { User.where(id:).update_all(remember_created_at: nil) },
     fallback: Holdfast::Sessions::CookieStoreFallback.new('_app_session'), since: Date.today
   )

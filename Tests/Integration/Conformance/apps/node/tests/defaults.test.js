@@ -68,3 +68,42 @@ test('one of two equal increments fails if it lacks the lock', async (t) => {
     assert.deepEqual([status, await visitor.read(({ session }) => session.n)], [expected, 1]);
   }
 });
+
+test('the cookie is safe unless the app has chosen', async (t) => {
+  const https = { 'x-forwarded-proto': 'https' };
+  for (const isBare of [false, true]) {
+    for (const [cookie, headers, expected] of [
+      [{}, {}, ['HttpOnly', 'SameSite=Lax']],
+      [{}, https, ['HttpOnly', 'SameSite=Lax', 'Secure']],
+      [{ sameSite: 'Strict' }, https, ['HttpOnly', 'SameSite=Strict', 'Secure']],
+      [{ httpOnly: false, sameSite: false, secure: false }, https, []],
+    ]) {
+      const visitor = (await site(t, { isBare, middleware: { cookie } })).browser();
+      for (const page of [put('a', 1), (request) => call(request, 'login', unique())]) {
+        assert.deepEqual((await visitor.visit(page, headers)).cookies[0].split('; ').slice(2), expected);
+      }
+    }
+  }
+});
+
+test('a response with a cookie or an error is not cacheable', async (t) => {
+  const cached = { 'cache-control': 'public, max-age=5, s-maxage=60', 'cdn-cache-control': 'max-age=60' };
+  const app = await unreplicatedSite(t, { rememberCookies: ['remember'] });
+  for (const send of [(response) => response.set(cached), (response) => response.writeHead(200, cached)]) {
+    const visitor = app.browser();
+    async function cacheHeaders(page) {
+      const { headers } = await visitor.visit(async (request, response) => {
+        await page(request);
+        send(response);
+        response.end();
+      });
+      return Object.keys(cached).map((name) => headers[name]);
+    }
+    assert.deepEqual(await cacheHeaders(put('a', 1)), ['max-age=5, private', undefined]);
+    assert.deepEqual(await cacheHeaders(who), Object.values(cached));
+    app.failing.add('SESSION.SET');
+    assert.deepEqual(await cacheHeaders(put('a', 2)), ['no-store', undefined]);
+    app.failing.clear();
+    assert.deepEqual(await cacheHeaders(({ session }) => call(session, 'destroy')), ['max-age=5, private', undefined]);
+  }
+});

@@ -47,9 +47,39 @@ class RackDefaultsTest < Minitest::Test
       assert_equal [status, 1], [result.status, browser.data['n']]
     end
   end
+
+  def cookie_attributes(headers = {}, **options)
+    cookie = visitor(**options).visit(headers) { |session| session['a'] = 1 }.cookies.first
+    cookie.downcase.split('; ').grep(/\A(httponly|samesite|secure)/).sort
+  end
+
+  def test_the_cookie_is_safe_unless_the_app_has_chosen
+    assert_equal %w[httponly samesite=lax], cookie_attributes
+    [{ 'HTTP_X_FORWARDED_PROTO' => 'https' }, { 'HTTPS' => 'on' }].each do |https|
+      assert_equal %w[httponly samesite=lax secure], cookie_attributes(https)
+      assert_equal %w[httponly samesite=strict secure], cookie_attributes(https, same_site: :strict)
+      assert_empty cookie_attributes(https, secure: false, httponly: false, same_site: false)
+    end
+  end
+
+  def test_a_response_with_a_cookie_is_not_cacheable
+    cached = { 'Cache-Control' => 'public, max-age=5, s-maxage=60', 'CDN-Cache-Control' => 'max-age=60' }
+    browser = visitor(remember_cookies: ['remember'])
+    pages = [->(_, env) { env['warden'].set_user(unique) }, ->(session) { session['a'] = 1 }, :destroy.to_proc]
+    results = pages.map { browser.visit({ 'test.headers' => cached.dup }, &_1).headers }
+    assert_equal([['max-age=5, private', nil], cached.values, ['max-age=5, private', nil]],
+                 results.map { _1.values_at('cache-control', 'cdn-cache-control') })
+    outage = failing('SESSION.CREATE') { visitor.visit { |session| session['a'] = 1 } }
+    assert_equal [503, 'no-store'], [outage.status, outage.headers['cache-control']]
+  end
 end
 
 # The same with Rails' session object and cookie jar.
 class RailsDefaultsTest < RackDefaultsTest
   def store_class = HoldfastRailsSession
+
+  def test_the_apps_same_site_protection_applies
+    assert_includes cookie_attributes({ 'action_dispatch.cookies_same_site_protection' => proc { :strict } }),
+                    'samesite=strict'
+  end
 end

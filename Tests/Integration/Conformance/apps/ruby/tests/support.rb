@@ -46,7 +46,7 @@ module Support
   PAGE = lambda do |env|
     page = env['test.page']
     env['test.value'] = page.call(*[env['rack.session'], env].first(page.arity == 2 ? 2 : 1))
-    [env.fetch('test.status', 200), {}, []]
+    [env.fetch('test.status', 200), env.fetch('test.headers', {}), []]
   end
 
   # Does what `protect_from_forgery with: :null_session` does without a token.
