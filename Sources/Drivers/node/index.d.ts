@@ -54,7 +54,7 @@ export interface Options {
   timeoutSeconds?: number;
   /** One idle timeout for all sessions, instead of each cookie's `maxAge`. */
   idleSeconds?: number;
-  /** The absolute lifetime. */
+  /** The absolute lifetime. Without it, a session is not cut off before its cookie expires. */
   days?: number;
   /** Makes requests of one session wait for each other. Requires `middleware()`. */
   lock?: boolean;
@@ -151,7 +151,7 @@ export class HoldfastStore extends session.Store {
 
   readonly client: RedisClient | undefined;
   idleSeconds: number | undefined;
-  absoluteSeconds: number;
+  absoluteSeconds: number | undefined;
 
   /** Returns express-session's middleware for this store. `resave` and `saveUninitialized` default to false. */
   middleware(

@@ -15,6 +15,9 @@ const { warnOnce } = require('./warnings');
 /** @typedef {import('./client').Stored} Stored */
 
 const DEFAULT_IDLE_SECONDS = 7200;
+const DEFAULT_ABSOLUTE_SECONDS = 30 * 86_400;
+// The daemon's limit, ten years.
+const LIFETIME_SECONDS_MAX = 315_360_000;
 const SLIDE_SECONDS = 60;
 
 /**
@@ -83,6 +86,7 @@ class Lifecycle {
     snapshot.user = stored.user;
     const idle = this.#idle(session);
     snapshot.needsTouch = !options.slide && idle - stored.ttl / 1000 >= Math.min(SLIDE_SECONDS, idle / 10);
+    snapshot.isCutShort = this.#slides(session) && idle - stored.ttl / 1000 > Math.min(2 * SLIDE_SECONDS, idle / 2);
     session.cookie = { ...session.cookie };
     // The stored expiry is outdated, because extending a session does not rewrite it.
     if (snapshot.age) session.cookie.expires = new Date(Date.now() + session.cookie.originalMaxAge);
@@ -121,7 +125,8 @@ class Lifecycle {
     } else if (snapshot.predecessor?.hasFormerData && !source.user && !user) {
       if (!defersData) await this.#startOver(snapshot, session, source);
     } else if (snapshot.predecessor) {
-      const options = { ip: snapshot.visit?.ip, idle: this.#idle(session) };
+      const movesDeadline = source.isCutShort || cookieAge(session.cookie) !== source.age;
+      const options = { ip: snapshot.visit?.ip, ...this.#renewal(session, movesDeadline) };
       snapshot.isGone = !await this.#replace(source, snapshot, session, options, defersData ? source.data : session);
       if (defersData) snapshot.deferred = JSON.parse(snapshot.serialize(session));
     } else if (!defersData) {
@@ -216,6 +221,15 @@ class Lifecycle {
     await this.#client.destroy(id);
   }
 
+  /**
+   * Makes a stored session last as long as the cookie that the response is about to send.
+   * @type {(snapshot: Snapshot, session: Data) => Promise<void>}
+   */
+  async renew(snapshot, session) {
+    await this.#client.touch(snapshot.id, { ip: snapshot.visit?.ip, ...this.#renewal(session) });
+    snapshot.isCutShort = false;
+  }
+
   /** @type {(data: Data, source: Snapshot) => string | undefined} */
   #userIn(data, source) { return userIn(data, this.#settings, source.user); }
 
@@ -289,16 +303,18 @@ class Lifecycle {
       const { needsTouch } = snapshot;
       Object.assign(snapshot, { deferred: undefined, needsTouch: false });
       // No data is lost and the response may have started, so a failed extension is only logged.
-      if (needsTouch) await this.#client.touch(id, { ip: visit?.ip }).catch(() => {});
+      const options = snapshot.isCutShort ? this.#renewal(session) : {};
+      if (needsTouch) await this.#client.touch(id, { ip: visit?.ip, ...options }).catch(() => {});
       return;
     }
     const hasNewAge = cookieAge(session.cookie) !== age;
+    if (snapshot.isCutShort && !hasNewAge) await this.renew(snapshot, session);
     snapshot.isGone = !await this.#merge(snapshot, text, mayUnlock && !hasNewAge);
     if (snapshot.isGone && snapshot.hasFormerData) {
       this.#client.channel.log("a request's changes were not stored, because the session's id changed while it waited");
     }
     if (snapshot.isGone) return;
-    if (hasNewAge) await this.#client.touch(id, { ip: visit?.ip, idle: this.#idle(session) });
+    if (hasNewAge) await this.renew(snapshot, session);
     // The version stays, because Holdfast may have merged changes that this request has not seen.
     this.#saved(snapshot, text, version);
   }
@@ -387,13 +403,35 @@ class Lifecycle {
 
   /** @param {Data} session */
   #idle(session) {
-    const { idleSeconds, absoluteSeconds } = this.#store;
-    return Math.ceil(Math.min(idleSeconds ?? cookieAge(session.cookie) ?? DEFAULT_IDLE_SECONDS, absoluteSeconds));
+    const idle = this.#store.idleSeconds ?? cookieAge(session.cookie) ?? DEFAULT_IDLE_SECONDS;
+    return Math.ceil(Math.min(idle, this.#absolute(session)));
+  }
+
+  /** @param {Data} session */
+  #absolute(session) {
+    const { idleSeconds = 0, absoluteSeconds } = this.#store;
+    const seconds = absoluteSeconds ?? Math.max(DEFAULT_ABSOLUTE_SECONDS, idleSeconds, cookieAge(session.cookie) ?? 0);
+    return Math.ceil(Math.min(seconds, LIFETIME_SECONDS_MAX));
+  }
+
+  /**
+   * express-session renews `maxAge` whenever it sends the cookie, so only `days` may end the session earlier.
+   * @param {Data} session
+   */
+  #slides(session) { return !this.#store.absoluteSeconds && cookieAge(session.cookie) !== undefined; }
+
+  /**
+   * The options that apply the lifetimes to a stored session. The margin makes the next extension a rare event.
+   * @type {(session: Data, movesDeadline?: boolean) => Options}
+   */
+  #renewal(session, movesDeadline = true) {
+    const absolute = Math.min(this.#absolute(session) + DEFAULT_ABSOLUTE_SECONDS, LIFETIME_SECONDS_MAX);
+    return { idle: this.#idle(session), absolute: movesDeadline && this.#slides(session) && absolute };
   }
 
   /** @type {(session: Data, visit?: Visit) => Options} */
   #attributes(session, visit) {
-    const absolute = Math.ceil(this.#store.absoluteSeconds);
+    const absolute = this.#absolute(session);
     const meta = JSON.stringify({ userAgent: visit?.userAgent, app: this.label });
     return { idle: this.#idle(session), absolute, ip: visit?.ip, meta: meta === '{}' ? undefined : meta };
   }

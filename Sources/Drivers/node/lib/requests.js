@@ -165,14 +165,20 @@ class Requests {
       const { snapshot } = visit;
       if (snapshot?.predecessor && !this.#isDirty(visit)) await this.#lifecycle.destroy(snapshot);
       if (snapshot && this.#resendsUnverifiedCookie(visit)) {
-        const stored = await this.#client.get(snapshot.id, { ip: visit.ip, notouch: true }).catch(() => undefined);
-        snapshot.isGone = typeof stored !== 'object';
+        // A request that only reads still succeeds if this fails, but does not renew the cookie.
+        snapshot.isGone = !await this.#prepareRenewal(visit, snapshot).catch(() => false);
       }
     } finally {
       // Keeps express-session from trying again after the headers are sent.
       if (!isSaved && visit.snapshot) visit.snapshot.isRetired = true;
       await this.unlock(visit);
     }
+  }
+
+  /** @type {(visit: Visit, snapshot: Snapshot) => Promise<boolean>} Whether the session outlasts a renewed cookie. */
+  async #prepareRenewal(visit, snapshot) {
+    if (snapshot.isCutShort) await this.#lifecycle.renew(snapshot, snapshot.data);
+    return typeof await this.#client.get(snapshot.id, { ip: visit.ip, notouch: true }) === 'object';
   }
 
   /** @param {Visit} visit */

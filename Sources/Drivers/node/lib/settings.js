@@ -76,7 +76,6 @@ function settingsFrom(options) {
   if (migrate && rest.fallback) throw new TypeError('holdfast-sessions: set either migrate or fallback, not both');
   return {
     url: rest.client ? undefined : '/run/holdfast/holdfast.sock',
-    days: 30,
     limitPolicy: 'evict',
     bind: 'off',
     userFrom: passportUser,

@@ -18,6 +18,8 @@ class Snapshot {
   deferred;
   /** The read did not extend the idle timeout, and an extension is due. */
   needsTouch = false;
+  /** The default absolute lifetime would end the session before a renewed cookie expires. */
+  isCutShort = false;
   /** @type {string | undefined} The user that Holdfast has recorded. */
   user;
   /** @type {Snapshot | undefined} The session that `regenerate()` replaces at the next save. */

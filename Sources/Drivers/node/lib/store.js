@@ -70,7 +70,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     const settings = settingsFrom({ ...first, ...options });
     this.client = settings.client;
     this.idleSeconds = settings.idleSeconds;
-    this.absoluteSeconds = settings.days * 86_400;
+    this.absoluteSeconds = settings.days && settings.days * 86_400;
     const { timeoutSeconds } = settings;
     const timeout = () => (timeoutSeconds ? timeoutSeconds * 1000 : HoldfastStore.ANSWER_MILLISECONDS);
     this.#settings = settings;

@@ -16,7 +16,7 @@ module Holdfast
       SUPERSEDED_MILLISECONDS = 10_000
 
       # `id` is set if the session was regenerated within a grace period.
-      Stored = Struct.new(:data, :version, :user, :id, :handle)
+      Stored = Struct.new(:data, :version, :user, :ttl, :id, :handle)
 
       attr_reader :settings, :backend
 
@@ -164,7 +164,7 @@ module Holdfast
 
       private
 
-      def stored(reply) = Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), reply[4], reply[HANDLE_INDEX])
+      def stored(reply) = Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), *reply.values_at(3, 4, HANDLE_INDEX))
 
       def labeled_selector = [settings.selector, *(settings.known_label if settings.namespace.adopts?)].join(',')
 

@@ -25,7 +25,7 @@ module Holdfast
       end
 
       # Every write extends the main session, but a read extends a linked one only once per interval.
-      def self.outlasting(idle) = idle + Record::SLIDE_SECONDS
+      def self.outlasting(idle) = [idle + Record::SLIDE_SECONDS, Lifetimes::MAX].min
 
       def initialize(client, stored_ids = nil)
         @client = client
@@ -50,7 +50,9 @@ module Holdfast
         was_live
       end
 
-      def expire_after(idle) = @ids.each_value { |id| @client.touch(id, idle: LinkedLogins.outlasting(idle)) }
+      def expire_after(idle:, **options)
+        @ids.each_value { |id| @client.touch(id, idle: LinkedLogins.outlasting(idle), **options) }
+      end
 
       # Records that the main session now has these users, and revokes the other linked sessions.
       def stored(users)

@@ -10,6 +10,8 @@ module Holdfast
 
       # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
       attr_reader :id, :user, :text, :data
+      # The milliseconds that the read left the session, or nil once its lifetimes have been set.
+      attr_accessor :ttl
 
       # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
       def initialize(client, id)
@@ -179,6 +181,7 @@ module Holdfast
         @id = @original_id = stored.id || cookie_id
         @version = stored.version
         @user = stored.user
+        @ttl = stored.ttl
         @state = :stored
         remember(JSON.generate(data.compact))
       end

@@ -10,7 +10,6 @@ module Holdfast
     # The middleware's own options, validated and with their defaults. README.md describes them.
     class Settings
       DEFAULT_SOCKET = '/run/holdfast/holdfast.sock'
-      DEFAULT_IDLE_SECONDS = 7200
       MEMORY_URL = 'memory://'
       # The daemon remembers logouts and adopted ids for this long.
       FALLBACK_SECONDS = 30 * 86_400
@@ -33,7 +32,7 @@ module Holdfast
         ssl_params: [nil, 'a hash', ->(value) { value.is_a?(Hash) }],
         timeout: [25, *positive],
         idle_seconds: [nil, *positive],
-        days: [30, *positive],
+        days: [nil, *positive],
         lock: [false, *one_of.call('true', 'false')],
         lock_wait: [nil, 'a number of seconds from 0 to 3600', LockPolicy.method(:wait?)],
         limit: [nil, 'an integer from 1 to 10000', ->(value) { value.is_a?(Integer) && value.between?(1, 10_000) }],
@@ -116,8 +115,6 @@ module Holdfast
       def lock? = self[:lock].to_s == 'true'
 
       def rejects? = !self[:limit].nil? && self[:limit_policy].to_s == 'reject'
-
-      def absolute_seconds = (self[:days].to_f * 86_400).ceil
 
       # The previous store's namespace and database, or nil. The defaults are those of redis-rack.
       def migration

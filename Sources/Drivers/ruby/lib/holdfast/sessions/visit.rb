@@ -161,6 +161,8 @@ module Holdfast
         return true unless @record.original_id?
         return true if !new_id? && (@record.written? || !lifetime)
 
+        # A request that only reads still succeeds if this fails, but does not renew the cookie.
+        renew_lifetimes if cut_short?
         client.get(@record.id, ip:, notouch: true).is_a?(Client::Stored)
       rescue UnavailableError
         false
@@ -207,13 +209,10 @@ module Holdfast
 
       def own_lifetime = (lifetime unless lifetime == @default_lifetime)
 
-      def idle_seconds
-        seconds = own_lifetime || settings[:idle_seconds] || lifetime || Settings::DEFAULT_IDLE_SECONDS
-        seconds.to_i.clamp(1, settings.absolute_seconds)
-      end
+      def lifetimes = Lifetimes.new(settings, lifetime, own_lifetime)
 
       def attributes
-        { idle: idle_seconds, absolute: settings.absolute_seconds, ip:, meta: Origin.meta(@request, settings.label) }
+        { idle: lifetimes.idle, absolute: lifetimes.absolute, ip:, meta: Origin.meta(@request, settings.label) }
       end
 
       def read(cookie_id)
@@ -309,6 +308,8 @@ module Holdfast
         end
 
         @record.start_over if options[:renew]
+        # A login restarts the session's lifetimes, and its links must last as long.
+        @linked.expire_after(**lifetimes.renewal) if user && (new_lifetime? || lifetimes.slides?)
         link(linked_users) if user || !@record.gone?
         text = encode(data, linked_users) unless defers_data
         user ? store_login(user, text, linked_users) : store(text, data.empty?)
@@ -335,12 +336,11 @@ module Holdfast
 
       # This also indexes the additional logins of a session that an earlier release has stored.
       def link(users)
-        @linked.expire_after(idle_seconds) if new_lifetime?
         users.each do |user|
           if @pending_links.include?(user)
-            @linked.add(user, @new_id.call, **attributes, **settings.login_options(ip))
+            @linked.add(user, @new_id.call, **attributes, **lifetimes.for_link, **settings.login_options(ip))
           elsif !@linked.ids.key?(user)
-            @linked.add(user, @new_id.call, **attributes)
+            @linked.add(user, @new_id.call, **attributes, **lifetimes.for_link)
           end
         end
       end
@@ -352,9 +352,10 @@ module Holdfast
         elsif options[:renew] && text && @record.former_guest?
           start_over(Payload.merge(text, @record.text, '{}'))
         elsif options[:renew]
-          @record.regenerate(@new_id.call, text || @record.text, ip:, idle: (idle_seconds if new_lifetime?))
+          renew_lifetimes if new_lifetime? || cut_short?
+          @record.regenerate(@new_id.call, text || @record.text, ip:)
         elsif text && text != @record.text
-          client.touch(@record.id, ip:, idle: idle_seconds) if new_lifetime?
+          renew_lifetimes if new_lifetime? || cut_short?
           @record.write(text, ip:)
         end
       end
@@ -367,6 +368,14 @@ module Holdfast
       end
 
       def new_lifetime? = own_lifetime != @record.data[Payload::LIFETIME_KEY]
+
+      def cut_short? = lifetimes.cut_short?(@record.ttl)
+
+      def renew_lifetimes
+        @linked.expire_after(**lifetimes.renewal)
+        client.touch(@record.id, ip:, **lifetimes.renewal)
+        @record.ttl = nil
+      end
 
       def store_login(user, text, linked_users)
         login = { **attributes, user:, **settings.login_options(ip) }

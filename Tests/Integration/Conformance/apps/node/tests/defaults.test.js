@@ -6,6 +6,7 @@ const { test } = require('node:test');
 const { HoldfastStore } = require('holdfast-sessions');
 const { call, connect, newStore, site, unique } = require('./support');
 
+const DAY = 86_400_000;
 const put = (key, value) => (request) => { request.session[key] = value; };
 const who = (request) => request.user;
 
@@ -105,5 +106,51 @@ test('a response with a cookie or an error is not cacheable', async (t) => {
     assert.deepEqual(await cacheHeaders(put('a', 2)), ['no-store', undefined]);
     app.failing.clear();
     assert.deepEqual(await cacheHeaders(({ session }) => call(session, 'destroy')), ['max-age=5, private', undefined]);
+  }
+});
+
+const daysLeft = async ({ store }, { user }) => Math.round((await store.devices(user))[0].ttl / DAY);
+
+async function rotate(request) {
+  const former = request.session;
+  await call(former, 'regenerate');
+  Object.assign(request.session, former);
+}
+
+test('a session lasts as long as its cookie, unless days is set', async (t) => {
+  const lasting = (days) => ({ middleware: { cookie: { maxAge: days * DAY } } });
+  for (const [options, days] of [
+    [lasting(399), 399], [{ idleSeconds: 399 * 86_400 }, 399], [{ ...lasting(399), days: 2 }, 2], [lasting(7300), 3650],
+  ]) {
+    const app = await site(t, options);
+    const visitor = await logIn(app);
+    assert.equal(await daysLeft(app, visitor), days);
+    assert.deepEqual([(await app.store.logoutEverywhere(visitor.user)).count, await visitor.read(who)], [1, undefined]);
+  }
+});
+
+test("a request's own maxAge applies", async (t) => {
+  const app = await site(t);
+  for (const page of [who, rotate]) {
+    const visitor = await logIn(app);
+    await visitor.visit(async (request) => {
+      await page(request);
+      request.session.cookie.maxAge = 399 * DAY;
+    });
+    assert.equal(await daysLeft(app, visitor), 399);
+  }
+});
+
+test('a renewed cookie moves the default deadline', async (t) => {
+  const client = await connect(t);
+  for (const [page, { rolling, ...options }, days] of [
+    [who, { rolling: true }, 10], [who, { rolling: true, isBare: true }, 10], [put('a', 1), {}, 10], [rotate, {}, 10],
+    [who, {}, 1], [put('a', 1), { rolling: true, days: 30 }, 1],
+  ]) {
+    const app = await site(t, { ...options, middleware: { rolling, cookie: { maxAge: 10 * DAY } } });
+    const visitor = await logIn(app);
+    await client.sendCommand(['SESSION.TOUCH', visitor.id, 'ABSOLUTE', '86400']);
+    await visitor.visit(page);
+    assert.equal(await daysLeft(app, visitor), days);
   }
 });

@@ -8,6 +8,8 @@ require_relative 'support'
 class RackDefaultsTest < Minitest::Test
   include Support
 
+  DAY = 86_400
+
   # Runs code in a process that has loaded only the gem, and returns its output.
   def run_alone(code) = Open3.capture2e('ruby', '-rholdfast/sessions', '-e', code).first
 
@@ -71,6 +73,44 @@ class RackDefaultsTest < Minitest::Test
                  results.map { _1.values_at('cache-control', 'cdn-cache-control') })
     outage = failing('SESSION.CREATE') { visitor.visit { |session| session['a'] = 1 } }
     assert_equal [503, 'no-store'], [outage.status, outage.headers['cache-control']]
+  end
+
+  def test_a_session_lasts_as_long_as_its_cookie_unless_days_is_set
+    long = 399 * DAY
+    { { expire_after: long } => 399, { max_age: long } => 399, { idle_seconds: long } => 399,
+      { expire_after: long, days: 2 } => 2, { expire_after: 7300 * DAY } => 3650 }.each do |options, days|
+      browser = logged_in(user = unique, **options)
+      assert_equal days, (seconds_left(browser) / DAY).round
+      assert_equal [1, nil], [HoldfastSession.logout_everywhere(user).count, browser.user]
+    end
+  end
+
+  def test_a_requests_own_lifetime_applies_to_every_login
+    [false, true].each do |renew|
+      browser = log_in(visitor, user: user = unique, admin: user)
+      browser.visit do |session|
+        session.options[:expire_after] = 399 * DAY
+        session.options[:renew] = renew
+      end
+      assert_equal([399, 399], [user, "admin:#{user}"].map { days_left(_1) })
+    end
+  end
+
+  def days_left(user) = (HoldfastSession.devices(user).first[:ttl] / 1000.0 / DAY).round
+
+  def test_a_renewed_cookie_moves_the_default_deadline
+    [:to_hash.to_proc, ->(session) { session['a'] = 1 }].product([[nil, 10], [30, 1]]) do |page, (days, expected)|
+      browser = logged_in(user = unique, expire_after: 10 * DAY, days:)
+      HoldfastSession.ask('SESSION.TOUCH', browser.id, 'ABSOLUTE', DAY)
+      assert_equal [1, expected], [browser.visit(&page).cookies.size, days_left(user)]
+    end
+  end
+
+  def test_a_read_renews_no_cookie_if_the_deadline_cannot_move
+    browser = logged_in(unique, expire_after: 10 * DAY)
+    HoldfastSession.ask('SESSION.TOUCH', browser.id, 'ABSOLUTE', DAY)
+    result = failing('SESSION.TOUCH') { browser.visit(&:to_hash) }
+    assert_equal [200, []], [result.status, result.cookies]
   end
 end
 
