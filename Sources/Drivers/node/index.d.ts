@@ -66,9 +66,14 @@ export interface Options {
   limitPolicy?: 'evict' | 'reject';
   /** Binds a session to the IP address of its login. Requires `middleware()`. */
   bind?: 'off' | 'report' | 'enforce';
-  /** Returns a session's user. The default reads Passport's entry. */
+  /**
+   * The session key that holds the user, or false if the app has no logins or calls `login()`. The middleware
+   * requires it, unless Passport is loaded or `userFrom` is set.
+   */
+  userKey?: string | false;
+  /** Returns a session's user. The default reads `userKey` and Passport's entry. */
   userFrom?: (session: SessionData) => string | number | null | undefined;
-  /** The results of `userFrom` that mark a guest. The default is `[0]`. */
+  /** The values of `userKey` or `userFrom` that mark a guest. The default is `[0]`. */
   guestIDs?: Array<string | number>;
   /** The cookies to delete at logout: names, or a name with the options for `res.clearCookie`. */
   rememberCookies?: Array<string | { name: string; path?: string; domain?: string; secure?: boolean }>;

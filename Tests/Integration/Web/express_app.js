@@ -10,7 +10,7 @@ async function main(socket, port) {
   const client = redis.createClient({ socket: { path: socket, connectTimeout: 2000 } });
   client.on('error', (error) => console.error(`${error}`));
   await client.connect();
-  const store = new HoldfastStore(client, { sessionNamespace: '-' });
+  const store = new HoldfastStore(client, { sessionNamespace: '-', userKey: false });
   const app = express();
   app.use(session({ store, secret: 'web', resave: false, saveUninitialized: false }));
   app.get('/:name', (request, response) => {

@@ -4,7 +4,7 @@
 # A page that counts its visitor's visits, with Rack under puma.
 require_relative '../../../Sources/Drivers/ruby/holdfast_rack'
 
-use HoldfastSession, socket: ENV.fetch('WEB_SOCKET'), session_namespace: '-'
+use HoldfastSession, socket: ENV.fetch('WEB_SOCKET'), session_namespace: '-', user_key: false
 run(lambda do |env|
   session = env['rack.session']
   session['visits'] = (session['visits'] || 0) + 1 if env['PATH_INFO'] == '/count'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const { isNamespace, selectorFrom, unixSeconds } = require('./namespace');
-const { passportUser } = require('./users');
+const { userUnder } = require('./users');
 const { ignoredOptions, warnOnce } = require('./warnings');
 
 /** @typedef {Partial<import('../index').Options>} Options */
@@ -48,6 +48,7 @@ const RULES = {
   limit: ['an integer from 1 to 10000', (value) => Number.isInteger(value) && value >= 1 && value <= 10_000],
   limitPolicy: oneOf('evict', 'reject'),
   bind: oneOf('off', 'report', 'enforce'),
+  userKey: ['a session key or false', (value) => value === false || (typeof value === 'string' && value !== '')],
   userFrom: ofType('function'),
   guestIDs: ['an array', Array.isArray],
   rememberCookies: ['an array', Array.isArray],
@@ -74,11 +75,13 @@ function settingsFrom(options) {
   }
   // A session that is in both stores could be adopted again after its logout.
   if (migrate && rest.fallback) throw new TypeError('holdfast-sessions: set either migrate or fallback, not both');
+  if (rest.userKey && rest.userFrom) throw new TypeError('holdfast-sessions: set either userKey or userFrom, not both');
   return {
     url: rest.client ? undefined : '/run/holdfast/holdfast.sock',
     limitPolicy: 'evict',
     bind: 'off',
-    userFrom: passportUser,
+    userFrom: userUnder(rest.userKey),
+    namesLogins: rest.userKey !== undefined || rest.userFrom !== undefined,
     rememberCookies: [],
     logger: console,
     ...rest,

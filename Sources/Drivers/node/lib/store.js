@@ -10,7 +10,7 @@ const { appLabels } = require('./namespace');
 const { Requests } = require('./requests');
 const { isWait, settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
-const { idOf, userID, userIn, userName } = require('./users');
+const { idOf, requireKnownLogins, userID, userIn, userName } = require('./users');
 const { Visit } = require('./visit');
 const { databaseOf, warnOnce } = require('./warnings');
 const { Watches } = require('./watches');
@@ -225,6 +225,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   /** express-session assigns this method, and calls it for every new session. */
   set generate(generate) {
+    requireKnownLogins(this.#settings);
     this.#generate = generate;
     // Plain session() does not tell a store its secret.
     if (!this.#lifecycle.label) this.#labelSessions({});

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which user a session, or an argument of a helper, names.
 'use strict';
+const { createRequire } = require('node:module');
 const { warnOnce } = require('./warnings');
 
 /** @typedef {import('./data').Data} Data */
+
+const loadedModules = createRequire(process.execPath).cache ?? {};
 
 /**
  * @param {unknown} user
@@ -39,6 +42,30 @@ function userName(user) {
 const passportUser = (session) => idOf(session.passport?.user);
 
 /**
+ * Returns the default `userFrom`. Passport's login counts unless the key holds a user.
+ * @param {string | false} [key]
+ * @returns {(session: Data) => any}
+ */
+const userUnder = (key) => (session) => {
+  const own = key ? idOf(session[key]) ?? session[key] : undefined;
+  return own || (passportUser(session) ?? own);
+};
+
+/** An installed Passport proves nothing, because another package may depend on it. */
+const isPassportLoaded = () => Object.keys(loadedModules)
+  .some((path) => /[\\/]passport[\\/]lib[\\/]authenticator\.js$/.test(path));
+
+/**
+ * A login that the store cannot see would keep its session id, and escape a logout everywhere.
+ * @param {import('./settings').Settings} settings
+ */
+function requireKnownLogins({ namesLogins }) {
+  if (namesLogins || isPassportLoaded()) return;
+  throw new TypeError('holdfast-sessions: set the option userKey to the session key that holds the user, such as '
+    + '"userId", or to false if the app has no logins, calls store.login() or loads Passport later');
+}
+
+/**
  * A guest id, by default 0, counts as a user only after a login by Passport or `store.login()`.
  * @param {Data} session
  * @param {import('./settings').Settings} settings
@@ -51,10 +78,10 @@ function userIn(session, settings, recorded) {
   const isGuestID = (settings.guestIDs ?? [0]).some((id) => `${id}` === user);
   if (!isGuestID || recorded === user || `${passportUser(session)}` === user) return user;
   if (!settings.guestIDs) {
-    warnOnce(settings.logger, 'userFrom returned 0, which counts as a guest; '
+    warnOnce(settings.logger, 'the user id 0 counts as a guest; '
       + 'set guestIDs to [] if it is a real user, or else to [0]');
   }
   return undefined;
 }
 
-module.exports = { idOf, passportUser, userID, userIn, userName };
+module.exports = { idOf, requireKnownLogins, userID, userIn, userName, userUnder };

@@ -16,7 +16,7 @@ try {
 const expressSession = require('../../Conformance/apps/node/express-session');
 const HoldfastStore = require('../../../../Sources/Drivers/node/holdfast-store.js')(expressSession);
 
-const SETTINGS = { sessionNamespace: '-' };
+const SETTINGS = { sessionNamespace: '-', userKey: false };
 
 async function connect(path, onError) {
   const client = redis.createClient({ socket: { path, connectTimeout: 2000 } });

@@ -18,7 +18,7 @@ end
 require_relative 'rack_browser'
 require_relative 'session'
 
-SETTINGS = { session_namespace: '-' }.freeze
+SETTINGS = { session_namespace: '-', user_key: false }.freeze
 HAS_READ = Queue.new
 HAS_LOGGED_IN = Queue.new
 USER = ARGV[2] # Its own: other drivers log their users in at the same time.

@@ -23,7 +23,7 @@ module Holdfast
       def self.unused(options, settings)
         used = Settings::OPTIONS.keys + RACK_OPTIONS + [:namespace]
         used -= [:socket] if settings[:url]
-        used -= [:guest_ids] unless settings[:user_from]
+        used -= [:guest_ids] unless settings[:user_key] || settings[:user_from]
         used -= [:since] unless settings[:fallback]
         used -= [:ssl_params] unless settings.address.start_with?('rediss:')
         options.compact.keys - used

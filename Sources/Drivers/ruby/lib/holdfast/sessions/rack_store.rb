@@ -3,7 +3,7 @@
 
 # Rack middleware for Holdfast's native sessions. It takes Rack's cookie options and those in README.md.
 #
-#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', session_namespace: 'shop'
+#     use HoldfastSession, url: '/run/holdfast/holdfast.sock', session_namespace: 'shop', user_key: 'user_id'
 class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   extend Holdfast::Sessions::Helpers
 
@@ -24,6 +24,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
 
   def initialize(app, options = {})
     @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new({ key: Rack::RACK_SESSION, **options }))
+    @client.settings.require_known_logins
     Holdfast::Sessions::Helpers.client = @client
     @has_same_site = options.key?(:same_site)
     # Rack's default for `secure` is false, which would look like the app's choice.

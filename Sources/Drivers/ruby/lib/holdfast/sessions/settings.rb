@@ -39,6 +39,9 @@ module Holdfast
         limit_policy: [:evict, *one_of.call('evict', 'reject')],
         bind: [:off, *one_of.call('off', 'report', 'enforce')],
         indifferent_keys: [nil, *boolean],
+        user_key: [nil, 'a session key or false', lambda { |value|
+          value == false || ((value.is_a?(String) || value.is_a?(Symbol)) && !value.empty?)
+        }],
         user_from: [nil, *callable],
         guest_ids: [nil, *array],
         revoke_closed_accounts: [true, *boolean],
@@ -75,12 +78,23 @@ module Holdfast
         @endpoint = parse_address unless memory?
         @namespace = Namespace.parse(self[:session_namespace], self[:namespace_since])
         IgnoredOptions.warnings(options, self).each { |message| warn_once(message) }
+        if self[:user_key] && self[:user_from]
+          raise ArgumentError, 'holdfast-sessions: set either the option user_key or user_from, not both'
+        end
         return if self[:since] || !self[:fallback]
 
         raise ArgumentError, 'holdfast-sessions: the option fallback must come with since, the date of the switch'
       end
 
       def [](name) = @values.fetch(name)
+
+      # A login that the middleware cannot see would keep its session id, and escape a logout everywhere.
+      def require_known_logins
+        return if !self[:user_key].nil? || self[:user_from] || WardenSupport.loaded?
+
+        raise ArgumentError, 'holdfast-sessions: set the option user_key to the session key that holds the user, ' \
+                             'such as "user_id", or to false if the app has no logins or calls HoldfastSession.login'
+      end
 
       # Returns a copy with some options changed.
       def merge(options) = Settings.new(@options.merge(options))
@@ -146,7 +160,8 @@ module Holdfast
 
       # The users who are logged in according to a session's data, in the order of their logins.
       def users_in(data, guests: self[:guest_ids])
-        users = self[:user_from] ? without_guest(self[:user_from].call(data), guests) : WardenSupport.users_in(data)
+        users = without_guest(self[:user_from] ? self[:user_from].call(data) : user_under_key(data), guests)
+        users += WardenSupport.users_in(data) unless self[:user_from]
         users.select(&:itself).map(&:to_s).reject(&:empty?).uniq
       end
 
@@ -177,6 +192,16 @@ module Holdfast
       end
 
       private
+
+      def user_under_key(data)
+        user = data[self[:user_key].to_s] if self[:user_key]
+        return user unless user.is_a?(Hash)
+        return if user.empty?
+
+        user.fetch('id') do
+          raise ArgumentError, 'holdfast-sessions: the hash under user_key has no id; set the option user_from instead'
+        end
+      end
 
       def without_guest(user, guests)
         if guests.nil? && user.eql?(0)

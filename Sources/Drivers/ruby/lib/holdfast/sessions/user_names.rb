@@ -10,7 +10,7 @@ module Holdfast
         def of(user, settings)
           id = id_of(user)
           return [id] if settings[:user_from] || mappings.empty?
-          return [id, *default_name(id)].uniq unless model?(user)
+          return [id, *(default_name(id) unless settings[:user_key])].uniq unless model?(user)
 
           scopes = mappings.select { |_, mapping| user.is_a?(mapping.to) }.keys
           scopes.empty? ? [id] : scopes.map { |scope| WardenSupport.name_for(scope, id) }.uniq

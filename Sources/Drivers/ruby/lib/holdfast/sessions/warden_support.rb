@@ -22,8 +22,10 @@ module Holdfast
         # Whether a Devise model has remember-me cookies.
         def remembers? = defined?(::Devise.mappings) && ::Devise.mappings.values.any?(&:rememberable?)
 
+        def loaded? = !defined?(::Warden::Manager).nil?
+
         def install
-          return if @is_installed || !defined?(::Warden::Manager)
+          return if @is_installed || !loaded?
 
           @is_installed = true
           ::Warden::Manager.after_set_user(except: :fetch) { |_, proxy, options| logged_in(proxy, options) }

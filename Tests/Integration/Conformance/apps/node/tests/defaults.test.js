@@ -2,6 +2,7 @@
 // What the store guarantees with only its required settings.
 'use strict';
 const assert = require('node:assert/strict');
+const { spawnSync } = require('node:child_process');
 const { test } = require('node:test');
 const { HoldfastStore } = require('holdfast-sessions');
 const { call, connect, newStore, site, unique } = require('./support');
@@ -153,4 +154,34 @@ test('a renewed cookie moves the default deadline', async (t) => {
     await visitor.visit(page);
     assert.equal(await daysLeft(app, visitor), days);
   }
+});
+
+test('an app without Passport must say how it logs in', () => {
+  function start(options, mount = 'store.middleware({})') {
+    const script = `const { HoldfastStore } = require('holdfast-sessions');
+      const store = new HoldfastStore({ url: 'memory://', sessionNamespace: 'shop', ${options} }); ${mount}`;
+    return spawnSync(process.execPath, ['-e', script], { encoding: 'utf8', timeout: 30_000 });
+  }
+  for (const mount of [undefined, "require('express-session')({ store })"]) {
+    assert.match(start('', mount).stderr, /userKey to the session key.*\n?.*or to false/);
+  }
+  for (const options of ['userKey: false', 'userKey: "id"', 'userFrom() {}']) assert.equal(start(options).status, 0);
+  assert.equal(start('', "require('passport'); store.middleware({})").status, 0);
+  for (const options of [{ userKey: true }, { userKey: '' }, { userKey: 'id', userFrom() {} }]) {
+    assert.throws(() => newStore('memory://', options), /userKey/);
+  }
+});
+
+test('assigning the user key is a login, and so is a login by Passport', async (t) => {
+  const app = await site(t, { userKey: 'userId' });
+  const keys = ({ session }) => Object.keys(session).filter((key) => key !== 'cookie');
+  for (const valueFor of [(id) => id, (id) => ({ id })]) {
+    const [visitor, user] = [app.browser(), unique()];
+    await visitor.visit(put('cart', 1));
+    const earlier = visitor.copy();
+    await visitor.visit(put('userId', valueFor(user)));
+    assert.deepEqual([await earlier.read(keys), await visitor.read(keys)], [[], ['cart', 'userId']]);
+    assert.deepEqual([(await app.store.logoutEverywhere(user)).count, await visitor.read(keys)], [1, []]);
+  }
+  assert.equal((await app.store.devices((await logIn(app)).user)).length, 1);
 });

@@ -112,6 +112,35 @@ class RackDefaultsTest < Minitest::Test
     result = failing('SESSION.TOUCH') { browser.visit(&:to_hash) }
     assert_equal [200, []], [result.status, result.cookies]
   end
+
+  def test_an_app_without_warden_must_say_how_it_logs_in
+    start = ->(options) { run_alone("HoldfastSession.new(nil, session_namespace: 'shop', #{options})") }
+    assert_match(/user_key to the session key.*or to false/, start.call(''))
+    ['user_key: false', 'user_key: :id', 'user_from: proc {}'].each { refute_includes start.call(_1), 'Error' }
+    [{ user_key: true }, { user_key: '' }, { user_key: 'id', user_from: proc {} }].each do |options|
+      assert_raises(ArgumentError) { app(**options) }
+    end
+  end
+
+  def test_assigning_the_user_key_is_a_login
+    [->(id) { id }, ->(id) { { id: } }].each do |value_for|
+      browser = visitor(user_key: :user_id)
+      browser.visit { |session| session['cart'] = 1 }
+      earlier = browser.copy
+      user = unique
+      browser.visit { |session| session[:user_id] = value_for.call(user) }
+      assert_equal [{}, %w[cart user_id]], [earlier.data, browser.data.keys]
+      assert_equal [1, {}], [HoldfastSession.logout_everywhere(user).count, browser.data]
+    end
+    assert_raises(ArgumentError) { visitor(user_key: :user).visit { |session| session[:user] = { name: 'ann' } } }
+  end
+
+  def test_wardens_logins_count_beside_the_user_key
+    browser = log_in(visitor(user_key: 'user_id'), admin: admin = unique)
+    user = unique
+    browser.visit { |session| session['user_id'] = user }
+    assert_equal([1, 1], [user, "admin:#{admin}"].map { HoldfastSession.devices(_1).size })
+  end
 end
 
 # The same with Rails' session object and cookie jar.

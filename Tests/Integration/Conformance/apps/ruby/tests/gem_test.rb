@@ -103,7 +103,7 @@ class GemTest < Minitest::Test
   def count_with(driver, id)
     output, status = Open3.capture2('ruby', '-rrack', '-rrack/mock', '-r', driver, '-e', <<~RUBY, id.to_s)
       page = ->(env) { [200, {}, [(env['rack.session']['n'] = env['rack.session']['n'].to_i + 1) && env['rack.session'].id.to_s]] }
-      app = HoldfastSession.new(page, socket: ENV['APP_URL'], key: 'sid', session_namespace: '-')
+      app = HoldfastSession.new(page, socket: ENV['APP_URL'], key: 'sid', session_namespace: '-', user_key: false)
       print Rack::MockRequest.new(app).get('/', 'HTTP_COOKIE' => "sid=\#{ARGV[0]}").body
     RUBY
     assert_predicate status, :success?
