@@ -24,11 +24,20 @@ final class SharedCaches
         }
     }
 
-    /** Makes the response that PHP is about to send private. */
+    /**
+     * Makes the response that PHP is about to send private. For a response without a body, a header callback runs after
+     * the extensions have shut down, so this must not use regular expressions or the autoloader.
+     */
     public static function excludeCurrent(): void
     {
         header_remove(self::CDN_HEADER);
-        $values = preg_filter('/^Cache-Control:/i', '', headers_list());
+        $values = [];
+        foreach (headers_list() as $header) {
+            [$name, $value] = explode(':', $header, 2) + [1 => ''];
+            if (strcasecmp($name, 'Cache-Control') === 0) {
+                $values[] = $value;
+            }
+        }
         if (($value = self::privateForm(implode(',', $values))) !== null) {
             header("Cache-Control: $value");
         }
@@ -37,11 +46,14 @@ final class SharedCaches
     /** Keeps the directives for the browser's own cache. Returns null if nothing needs to change. */
     private static function privateForm(string $cacheControl): ?string
     {
-        // A quoted list of field names contains commas too.
-        preg_match_all('/[^,\s](?:"[^"]*"|[^,])*/', $cacheControl, $matches);
-        $directives = array_map('trim', $matches[0]);
-        $kept = preg_grep('/^(public$|s-maxage\b|private=)/i', $directives, PREG_GREP_INVERT);
-        $isPrivate = preg_grep('/^(private|no-store)$/i', $kept) !== [];
+        $directives = array_filter(array_map('trim', explode(',', strtolower($cacheControl))));
+        if (str_contains($cacheControl, '"')) {
+            // A quoted list of field names limits `private` or `no-cache` to those fields.
+            return 'no-cache, private' . (in_array('no-store', $directives, true) ? ', no-store' : '');
+        }
+        $kept = array_filter($directives, static fn (string $directive): bool
+            => !in_array(explode('=', $directive)[0], ['public', 's-maxage'], true));
+        $isPrivate = array_intersect($kept, ['private', 'no-store']) !== [];
         return $isPrivate && $kept === $directives ? null : implode(', ', $isPrivate ? $kept : [...$kept, 'private']);
     }
 }

@@ -22,17 +22,22 @@ final class Cookie
         }
     }
 
-    /** Makes the response private if it sets or deletes the session cookie. */
+    /** Makes the response private if it sets or deletes the session cookie. See `excludeCurrent()` for limits. */
     public static function keepPrivate(): void
     {
-        if (preg_grep('/^Set-Cookie: ' . preg_quote((string) session_name(), '/') . '=/i', headers_list())) {
-            SharedCaches::excludeCurrent();
+        foreach (headers_list() as $header) {
+            if (stripos($header, 'Set-Cookie: ' . ini_get('session.name') . '=') === 0) {
+                SharedCaches::excludeCurrent();
+                return;
+            }
         }
     }
 
     /** The app may set `Cache-Control` until its first output. PHP keeps only the last such callback. */
     public static function keepPrivateWhenSent(): void
     {
+        // The autoloader may be gone when the callback runs.
+        class_exists(SharedCaches::class);
         headers_sent() || header_register_callback([self::class, 'keepPrivate']);
     }
 

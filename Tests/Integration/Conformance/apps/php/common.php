@@ -18,7 +18,7 @@ function holdfastSettings(): array
     foreach ([...$names, 'namespace', 'namespace_since'] as $name) {
         $settings[$name] = getenv('APP_' . strtoupper($name)) ?: null;
     }
-    $settings['namespace'] ??= '-';
+    $settings['namespace'] ??= getenv('APP_NAMESPACE') === false ? '-' : null;
     $settings['lock_wait'] = is_numeric($wait = getenv('APP_LOCK_WAIT')) ? $wait : null;
     // The server's workers share no memory.
     if ($settings['url'] === 'memory://') {

@@ -290,6 +290,11 @@ runTests([
             }
         }
     },
+    'a redirect without a body is private too' => function (): void {
+        $code = 'new PhpSessions($settings); session_start(); $_SESSION["a"] = 1; session_write_close();';
+        $response = bare($code . 'header("Cache-Control: public"); http_response_code(303);');
+        same('private', found('^Cache-Control: (.*)', $response));
+    },
     "start() keeps the app's header callback" => function (): void {
         $code = 'header_register_callback(fn () => header("Own: 1")); PhpSessions::start($settings); echo "page";';
         same('1', found('^Own: (.*)', bare("$code \$_SESSION['a'] = 1;")));
