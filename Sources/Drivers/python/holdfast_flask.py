@@ -65,7 +65,7 @@ class Holdfast(SavingInterface):
     ) -> None:
         self._overrides = {"url": socket, "lock": lock, "days": days, **options}
         self._configurations: weakref.WeakKeyDictionary[flask.Flask, Configuration] = weakref.WeakKeyDictionary()
-        self._latest: Configuration | None = None
+        self._latest: flask.Flask | None = None
         self._serializer = TaggedJSONSerializer()
         if app is not None:
             self.init_app(app)
@@ -93,9 +93,10 @@ class Holdfast(SavingInterface):
         data_format = DataFormat(
             lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds,
             user_key or flask_login_support.USER_KEY, flask_login_support.USER_KEY, options.guest_ids)
-        self._latest = Configuration(options, client, data_format, previous_store(app) if migrates else None,
-                                     lambda: labels()[0], has_user_key=user_key is not None, app=weakref.ref(app))
-        self._configurations[app] = self._latest
+        self._configurations[app] = Configuration(
+            options, client, data_format, previous_store(app) if migrates else None, lambda: labels()[0],
+            has_user_key=user_key is not None)
+        self._latest = app
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):
             app.register_error_handler(error, handle_error)
@@ -334,7 +335,7 @@ class Holdfast(SavingInterface):
 
     @property
     def _uses_flask_login(self) -> bool:
-        return (app := self._configuration.app()) is not None and flask_login_support.is_used(app)
+        return flask_login_support.is_used(self._app)
 
     @property
     def _can_invalidate_tokens(self) -> bool:
@@ -359,20 +360,23 @@ class Holdfast(SavingInterface):
 
     def _app_context(self) -> contextlib.AbstractContextManager[object]:
         """Flask-Security's datastore needs a context, also in a job."""
-        app = self._configuration.app()
-        return contextlib.nullcontext() if app is None or flask.has_app_context() else app.app_context()
+        return contextlib.nullcontext() if flask.has_app_context() else self._app.app_context()
 
     def _ids(self, user: object) -> list[str]:
         return [users.user_id(name) for name in flask_users.all_ids(user, self._configuration.data_format)]
 
     @property
     def _configuration(self) -> Configuration:
-        """The current app's configuration, or outside of its context, that of the last `init_app`."""
+        return self._configurations[self._app]
+
+    @property
+    def _app(self) -> flask.Flask:
+        """The current app, or outside of its context, that of the last `init_app`."""
         app = flask.current_app._get_current_object() if flask.has_app_context() else None  # type: ignore[attr-defined]
-        configuration = self._latest if app is None else self._configurations.get(app, self._latest)
-        if configuration is None:
+        found: flask.Flask | None = app if app in self._configurations else self._latest
+        if found is None:
             raise RuntimeError("Holdfast has no app yet. Call init_app(app) first.")
-        return configuration
+        return found
 
 
 def cookie_sessions(cookie: str, *, once_per_user: bool = False) -> FallbackSession | None:

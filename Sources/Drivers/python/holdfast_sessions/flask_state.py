@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import dataclasses
 import sys
-import weakref
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from typing import Any, Protocol
 
@@ -32,8 +31,6 @@ class Configuration:
     previous: PreviousStore | None
     label: Callable[[], str]
     has_user_key: bool
-    # Weak, because the extension keeps this for as long as the app exists.
-    app: weakref.ref[flask.Flask]
     has_set_remember_cookie: bool = False
 
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Behavior that is specific to Flask and Flask-Login."""
+import gc
 import unittest
 from unittest import mock
 from datetime import datetime, timedelta, timezone
@@ -306,6 +307,8 @@ class FlaskLoginTests(unittest.TestCase):
 
     def test_without_a_hook_a_revocation_fails_in_every_process(self):
         laptop, job = self.site_without_hook(), self.site_without_hook().holdfast
+        # A job may keep only the extension, not its app.
+        gc.collect()
         for end in (job.logout_everywhere, lambda user: job.revoke(user, self.handle(laptop, user))):
             laptop.text(lambda: flask_login.login_user(self.user, remember=True))
             with self.assertRaisesRegex(RememberMeError, "HOLDFAST_INVALIDATE_REMEMBER_TOKENS") as raised:
