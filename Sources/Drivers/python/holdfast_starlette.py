@@ -333,7 +333,8 @@ class SessionMiddleware:
         if status >= 500 and state.data is not None and state.lifecycle.logs_in(state.data):
             await self._discard(state)
             return False
-        if state.data is None or (state.lifecycle.is_unchanged(state.data) and not state.is_marked):
+        sends_cookie = state.is_marked or state.lifecycle.has_new_id
+        if state.data is None or (state.lifecycle.is_unchanged(state.data) and not sends_cookie):
             return False
         state.lifecycle.is_last_save = True
         return await self._holdfast._client.run(state.lifecycle.save(

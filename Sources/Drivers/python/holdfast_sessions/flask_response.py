@@ -73,7 +73,8 @@ class SavingInterface(SessionInterface):
             flask_login_support.drop_unverified_user(data)
         refreshes = bool(session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"])
         state.lifecycle.is_last_save = True
-        renews = refreshes or (session.permanent and cookie_lifetime(data) != state.loaded_cookie_lifetime)
+        resends = refreshes or cookie_lifetime(data) != state.loaded_cookie_lifetime
+        renews = bool(session.permanent) and (resends or state.lifecycle.has_new_id)
         state.run(state.lifecycle.save(
             data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id, renews_cookie=renews))
         return refreshes or cookie_lifetime(data) != state.loaded_cookie_lifetime

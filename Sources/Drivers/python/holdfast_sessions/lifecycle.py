@@ -47,7 +47,8 @@ class Lifecycle(SessionWriter):
                 yield from self.create(data)
             return True
         encoded = self._format.dumps(data)
-        if encoded == self._base and not even_if_unchanged and not self._is_renamed:
+        needs_lifetime = renews_cookie and self.has_new_id and self._lifetime_changes(data, renews_cookie)
+        if encoded == self._base and not (even_if_unchanged or self._is_renamed or needs_lifetime):
             return True
         if identity is not None and self.user is None:
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.

@@ -83,6 +83,9 @@ class Django(Site):
     def logout(self, _):
         auth.logout(self._current)
 
+    def rotate(self, session):
+        session.cycle_key()
+
     def set_lifetime(self, seconds):
         self._current.session.set_expiry(seconds)
 
@@ -114,6 +117,9 @@ class Flask(Site):
 
     def logout(self, _):
         self._holdfast.logout()
+
+    def rotate(self, _):
+        self._holdfast.rotate()
 
     def set_lifetime(self, seconds):
         self._holdfast.set_lifetime(seconds)
@@ -152,6 +158,9 @@ class Starlette(Site):
 
     def logout(self, _):
         return self._holdfast.logout(self._current)
+
+    def rotate(self, _):
+        return self._holdfast.rotate(self._current)
 
     def set_lifetime(self, seconds):
         return self._holdfast.set_lifetime(self._current, seconds)

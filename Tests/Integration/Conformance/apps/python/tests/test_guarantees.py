@@ -151,6 +151,13 @@ class Guarantees:
                 self.assertTrue(site.store(a=value).headers["set-cookie"])
             self.assertEqual((days_left(site), relay.take().count("TOUCH")), (expected, touches))
 
+    def test_a_rotated_session_lasts_as_long_as_its_new_cookie(self):
+        site = self.site(lifetime=14 * DAY)
+        site.store(a=1)
+        support.call("SESSION.TOUCH", site.session_id, "ABSOLUTE", 2 * DAY)
+        site.visit(site.rotate)
+        self.assertEqual(days_left(site), 14)
+
     def test_a_renewed_cookie_applies_a_changed_setting(self):
         cookies = {}
         for days in (10, 60, 5):
