@@ -143,6 +143,11 @@ export class SessionBusyError extends UnavailableError {}
 /** A login was rejected because the user has too many sessions. Express sends status 409. */
 export class SessionLimitError extends HoldfastError {}
 
+/** The sessions were revoked, but the app has remember-me cookies whose tokens `onRevoke` has not invalidated. */
+export class RememberMeError extends HoldfastError {
+  revocation: Revocation;
+}
+
 /** A store for express-session that uses Holdfast's native sessions. */
 export class HoldfastStore extends session.Store {
   /** The default timeout. */

@@ -1,2 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-export { HoldfastError, HoldfastStore, SessionBusyError, SessionLimitError, UnavailableError } from './index.js';
+export {
+  HoldfastError, HoldfastStore, RememberMeError, SessionBusyError, SessionLimitError, UnavailableError,
+} from './index.js';

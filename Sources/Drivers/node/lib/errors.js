@@ -28,6 +28,17 @@ class SessionLimitError extends HoldfastError {
   status = 409;
 }
 
+class RememberMeError extends HoldfastError {
+  /**
+   * @param {import('../index').Revocation} revocation
+   * @param {string} [advice]
+   */
+  constructor(revocation, advice = 'invalidate its token in the option onRevoke') {
+    super(`ERR the sessions were revoked, but a remember-me cookie can log their devices in again; ${advice}`);
+    this.revocation = revocation;
+  }
+}
+
 /**
  * Converts an error reply. The client library's own error is dropped, because it can hold the command's arguments.
  * @param {string} reply
@@ -85,6 +96,6 @@ function ignoring(...codes) {
 }
 
 module.exports = {
-  HoldfastError, SessionBusyError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoreUnstorable, ignoring,
-  isUnknownOption,
+  HoldfastError, RememberMeError, SessionBusyError, SessionLimitError, UnavailableError, errorFor, hasCode,
+  ignoreUnstorable, ignoring, isUnknownOption,
 };

@@ -3,14 +3,14 @@
 const { callBack, requireCallback } = require('./callbacks');
 const { Channel } = require('./channel');
 const { Client } = require('./client');
-const { HoldfastError } = require('./errors');
+const { HoldfastError, RememberMeError } = require('./errors');
 const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
 const { appLabels } = require('./namespace');
 const { Requests } = require('./requests');
 const { isWait, settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
-const { idOf, requireKnownLogins, userID, userIn, userName } = require('./users');
+const { idOf, remembersUsers, requireKnownLogins, userID, userIn, userName } = require('./users');
 const { Visit } = require('./visit');
 const { databaseOf, warnOnce } = require('./warnings');
 const { Watches } = require('./watches');
@@ -186,7 +186,12 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   length(done) { return callBack(this.#client.countSessions(), done); }
 
   /** @param {Callback} [done] */
-  clear(done) { return callBack(this.#client.logOutAllUsers(), done); }
+  clear(done) {
+    return callBack(this.#client.logOutAllUsers().then((revocation) => {
+      if (!remembersUsers(this.#settings)) return revocation;
+      throw new RememberMeError(revocation, 'clear() does not call onRevoke, so invalidate all tokens yourself');
+    }), done);
+  }
 
   /**
    * Leaves the old id to the next save, which is the first to know whether this is a login, a rotation or a logout.
@@ -338,8 +343,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   /** @type {(user: User, handle: string) => Promise<Revocation>} */
   async #revoke(user, handle) {
-    await this.#invalidateRememberTokens(userName(user));
-    return this.#client.kill(userName(user), handle);
+    return this.#forgetting(userName(user), () => this.#client.kill(userName(user), handle));
   }
 
   /** @type {(user: User, except?: any) => Promise<Revocation>} */
@@ -347,8 +351,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
     const id = request ? await this.#storedID(request) : except;
     const name = this.#nameOf(user, request);
-    await this.#invalidateRememberTokens(name);
-    return this.#client.logOutAll(name, id || undefined);
+    return this.#forgetting(name, () => this.#client.logOutAll(name, id || undefined));
   }
 
   /** @type {(user: User, request?: any) => Promise<number>} */
@@ -366,14 +369,16 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     return (isOwn && userID(this.#settings.userFrom(request.session))) || userName(user);
   }
 
-  /** @param {string} user */
-  async #invalidateRememberTokens(user) {
-    const { onRevoke, rememberCookies } = this.#settings;
-    if (!onRevoke && rememberCookies.length > 0) {
-      warnOnce(this.#settings.logger, 'a remember-me cookie can log a revoked device in again; '
-        + 'invalidate its token in the option onRevoke');
-    }
+  /**
+   * Invalidates the user's remember-me tokens and revokes the sessions. Throws afterward if the tokens are left.
+   * @type {(user: string, revoke: () => Promise<Revocation>) => Promise<Revocation>}
+   */
+  async #forgetting(user, revoke) {
+    const { onRevoke } = this.#settings;
     await onRevoke?.(user);
+    const revocation = await revoke();
+    if (!onRevoke && remembersUsers(this.#settings)) throw new RememberMeError(revocation);
+    return revocation;
   }
 
   /** @param {any} request */

@@ -51,16 +51,21 @@ const userUnder = (key) => (session) => {
   return own || (passportUser(session) ?? own);
 };
 
-/** An installed Passport proves nothing, because another package may depend on it. */
-const isPassportLoaded = () => Object.keys(loadedModules)
-  .some((path) => /[\\/]passport[\\/]lib[\\/]authenticator\.js$/.test(path));
+/**
+ * An installed package proves nothing, because another one may depend on it.
+ * @param {RegExp} pattern Matches the path of one of the package's files.
+ */
+const isLoaded = (pattern) => Object.keys(loadedModules).some((path) => pattern.test(path.replaceAll('\\', '/')));
+
+/** @param {import('./settings').Settings} settings */
+const remembersUsers = ({ rememberCookies }) => rememberCookies.length > 0 || isLoaded(/\/passport-remember-me[^/]*\//);
 
 /**
  * A login that the store cannot see would keep its session id, and escape a logout everywhere.
  * @param {import('./settings').Settings} settings
  */
 function requireKnownLogins({ namesLogins }) {
-  if (namesLogins || isPassportLoaded()) return;
+  if (namesLogins || isLoaded(/\/passport\/lib\/authenticator\.js$/)) return;
   throw new TypeError('holdfast-sessions: set the option userKey to the session key that holds the user, such as '
     + '"userId", or to false if the app has no logins, calls store.login() or loads Passport later');
 }
@@ -84,4 +89,4 @@ function userIn(session, settings, recorded) {
   return undefined;
 }
 
-module.exports = { idOf, requireKnownLogins, userID, userIn, userName, userUnder };
+module.exports = { idOf, remembersUsers, requireKnownLogins, userID, userIn, userName, userUnder };

@@ -68,13 +68,20 @@ module Holdfast
           names = UserNames.of(user, client.settings)
           visit = Visit.of(CurrentRequest.env)
           kept = visit.tap(&:settle_id) if visit&.users&.intersect?(names)
-          client.settings.invalidate_remember_tokens(names.first) unless is_closed
+          invalidate_tokens(client.settings, names) unless is_closed
           revocation = AutomaticRevocation.new(client, kept)
           names.each { |name| is_closed ? revocation.revoke_closed(name) : revocation.revoke(name) }
           yield kept, names if kept
         rescue Error
           # The client has logged the error. The change is committed, and Devise rejects the sessions.
           nil
+        end
+
+        # The change is committed, so a failure must neither fail the app's request nor spare the sessions.
+        def invalidate_tokens(settings, names)
+          RememberMe.new(settings).invalidate(names)
+        rescue StandardError => e
+          settings.log("cannot invalidate remember-me tokens after a password change (#{e.class}); check on_revoke")
         end
 
         # Otherwise, the model's id could be another user's name.

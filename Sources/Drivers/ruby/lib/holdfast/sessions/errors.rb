@@ -36,5 +36,16 @@ module Holdfast
 
     # A login was rejected because the user has too many sessions.
     class SessionLimitError < Error; end
+
+    # The sessions were revoked, but the app has a login cookie that only the option `on_revoke` can invalidate.
+    class RememberMeError < Error
+      attr_reader :revocation
+
+      def initialize(revocation)
+        super('ERR the sessions were revoked, but a remember-me or login cookie can log their devices in again; ' \
+              'invalidate its token in the option on_revoke')
+        @revocation = revocation
+      end
+    end
   end
 end

@@ -56,16 +56,18 @@ module Holdfast
       # Revokes one session of a user. Returns a Revocation.
       def revoke(user, handle)
         names = names_of(user)
-        client_for.settings.invalidate_remember_tokens(names.first)
-        Revocation.sum(names.map { |name| client_for.kill(name, handle) })
+        RememberMe.new(client_for.settings).revoking(names) do
+          Revocation.sum(names.map { |name| client_for.kill(name, handle) })
+        end
       end
 
       # Revokes a user's sessions, except that of the request `but`. Returns a Revocation.
       def logout_everywhere(user, but: nil)
         names = names_of(user, but)
         kept = settled_visit(but)
-        client_for(but).settings.invalidate_remember_tokens(names.first)
-        Revocation.sum(names.map { |name| client_for(but).log_out_all(name, except: kept&.id_for(name)) })
+        RememberMe.new(client_for(but).settings).revoking(names) do
+          Revocation.sum(names.map { |name| client_for(but).log_out_all(name, except: kept&.id_for(name)) })
+        end
       end
 
       # Revokes the other sessions of the request's user. Pass the user if the session can have several logins.

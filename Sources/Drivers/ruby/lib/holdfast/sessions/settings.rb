@@ -167,15 +167,6 @@ module Holdfast
 
       def user_in(data) = users_in(data).first
 
-      # Runs before a user's sessions are revoked.
-      def invalidate_remember_tokens(user)
-        return self[:on_revoke].call(user) if self[:on_revoke]
-        return if @has_warned || (self[:remember_cookies].empty? && !WardenSupport.remembers?)
-
-        @has_warned = true
-        log('a remember-me cookie can log a revoked device in again; invalidate its token in the option on_revoke')
-      end
-
       def warn_once(message) = (log(message, :warn) if WARNINGS.add?(message))
 
       def log(message, level = :error)

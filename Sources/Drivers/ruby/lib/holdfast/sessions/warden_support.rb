@@ -19,9 +19,6 @@ module Holdfast
         # Ids in other scopes, such as admin:7, may repeat a user's id.
         def name_for(scope, id) = MAIN_SCOPES.include?(scope.to_s) ? id : "#{scope}:#{id}"
 
-        # Whether a Devise model has remember-me cookies.
-        def remembers? = defined?(::Devise.mappings) && ::Devise.mappings.values.any?(&:rememberable?)
-
         def loaded? = !defined?(::Warden::Manager).nil?
 
         def install

@@ -8,7 +8,6 @@ else
     :holdfast,
     url: ENV.fetch('APP_URL'), session_namespace: 'shop', indifferent_keys: true,
     key: '_app_session',
-    on_revoke: ->(id) { User.where(id:).update_all(remember_created_at: nil) },
     fallback: Holdfast::Sessions::CookieStoreFallback.new('_app_session'), since: Date.today
   )
 end

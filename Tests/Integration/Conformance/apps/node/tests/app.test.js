@@ -109,15 +109,6 @@ test('the helpers accept a user object', async (t) => {
   assert.equal(await store.logOutEverywhere(user), 2);
 });
 
-test('a revocation warns once about remember-me cookies without onRevoke', async (t) => {
-  for (const [options, count] of [[{ rememberCookies: ['remember'] }, 1], [{}, 0]]) {
-    const { store, logs } = await site(t, options);
-    await store.logOutEverywhere(unique());
-    await store.logOutEverywhere(unique());
-    assert.equal(logs.filter((line) => line.includes('onRevoke')).length, count);
-  }
-});
-
 test('a lock is renewed until its request ends', async (t) => {
   const [client, renewals] = [await connect(t), []];
   const sendCommand = async (command) => {

@@ -4,7 +4,7 @@
 const assert = require('node:assert/strict');
 const { spawnSync } = require('node:child_process');
 const { test } = require('node:test');
-const { HoldfastStore } = require('holdfast-sessions');
+const { HoldfastStore, RememberMeError } = require('holdfast-sessions');
 const { call, connect, newStore, site, unique } = require('./support');
 
 const DAY = 86_400_000;
@@ -158,7 +158,7 @@ test('a renewed cookie moves the default deadline', async (t) => {
 
 test('an app without Passport must say how it logs in', () => {
   function start(options, mount = 'store.middleware({})') {
-    const script = `const { HoldfastStore } = require('holdfast-sessions');
+    const script = `const { HoldfastStore, RememberMeError } = require('holdfast-sessions');
       const store = new HoldfastStore({ url: 'memory://', sessionNamespace: 'shop', ${options} }); ${mount}`;
     return spawnSync(process.execPath, ['-e', script], { encoding: 'utf8', timeout: 30_000 });
   }
@@ -184,4 +184,27 @@ test('assigning the user key is a login, and so is a login by Passport', async (
     assert.deepEqual([(await app.store.logoutEverywhere(user)).count, await visitor.read(keys)], [1, []]);
   }
   assert.equal((await app.store.devices((await logIn(app)).user)).length, 1);
+});
+
+test('a revocation fails after ending the sessions if a remember-me cookie can undo it', async (t) => {
+  const app = await site(t, { url: 'memory://', rememberCookies: ['remember'] });
+  const { store } = app;
+  for (const revoke of [
+    (user) => store.logoutEverywhere(user),
+    async (user) => store.revoke(user, (await store.devices(user))[0].handle),
+    () => store.clear(),
+  ]) {
+    const visitor = await logIn(app);
+    const error = await revoke(visitor.user).catch((each) => each);
+    assert(error instanceof RememberMeError && error.message.includes('onRevoke'));
+    assert.deepEqual([error.revocation.count, await visitor.read(who)], [1, undefined]);
+  }
+});
+
+test('passport-remember-me needs onRevoke', async (t) => {
+  const path = '/app/node_modules/passport-remember-me/lib/index.js';
+  require.cache[path] = {};
+  t.after(() => delete require.cache[path]);
+  await assert.rejects(newStore('memory://').logoutEverywhere('ann'), RememberMeError);
+  assert.equal((await newStore('memory://', { onRevoke() {} }).logoutEverywhere('ann')).count, 0);
 });

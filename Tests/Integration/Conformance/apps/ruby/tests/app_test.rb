@@ -12,6 +12,8 @@ class RackAppTest < Minitest::Test
 
   Member = Struct.new(:id) { def to_key = [id] }
   Mapping = Struct.new(:to, :rememberable?)
+  Remembered = Struct.new(:remember_created_at, :forgotten) { def forget_me! = (self.forgotten = true) }
+  Finder = Struct.new(:records) { def get(id) = records[id] }
 
   # Provides the part of Devise that the gem reads.
   def with_devise(**mappings)
@@ -158,12 +160,18 @@ class RackAppTest < Minitest::Test
     Rails.singleton_class.remove_method(:application) if defined?(Rails.application)
   end
 
-  def test_a_revocation_warns_once_about_remember_me_without_a_hook
-    with_devise(user: Mapping.new(Member, true)) do
-      app
-      2.times { HoldfastSession.log_out_everywhere(unique) }
+  def test_a_revocation_forgets_the_remembered_devise_record_of_its_scope
+    records = Array.new(2) { Remembered.new(Time.now) }
+    models = records.map { |record| Struct.new(:to_adapter).new(Finder.new({ '7' => record })) }
+    with_devise(user: Mapping.new(models[0], true), admin: Mapping.new(models[1], true)) do
+      app(url: 'memory://', remember_cookies: ['remember_user_token'])
+      HoldfastSession.logout_everywhere('admin:7')
+      assert_equal [nil, true], records.map(&:forgotten)
+      HoldfastSession.revoke(7, 'handle')
+      assert_equal [[nil, true]] * 2, records.map(&:to_a)
+      app(url: 'memory://', user_from: proc {})
+      assert_raises(Holdfast::Sessions::RememberMeError) { HoldfastSession.logout_everywhere(7) }
     end
-    assert_equal 1, log.string.scan('on_revoke').size
   end
 
   def test_a_lock_is_renewed_during_its_request

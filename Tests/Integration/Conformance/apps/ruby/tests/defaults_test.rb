@@ -141,6 +141,27 @@ class RackDefaultsTest < Minitest::Test
     browser.visit { |session| session['user_id'] = user }
     assert_equal([1, 1], [user, "admin:#{admin}"].map { HoldfastSession.devices(_1).size })
   end
+
+  def test_a_revocation_fails_after_ending_the_sessions_if_a_cookie_can_undo_it
+    helpers = [->(user) { HoldfastSession.logout_everywhere(user) },
+               ->(user) { HoldfastSession.revoke(user, HoldfastSession.devices(user).first[:handle]) }]
+    helpers.each do |helper|
+      browser = logged_in(user = unique, remember_cookies: ['remember'])
+      error = assert_raises(Holdfast::Sessions::RememberMeError) { helper.call(user) }
+      assert_includes error.message, 'on_revoke'
+      assert_equal [1, nil], [error.revocation.count, browser.user]
+    end
+  end
+
+  def test_rails_generated_authentication_needs_the_hook
+    Object.const_set(:Authentication, Module.new { private define_method(:find_session_by_cookie) { nil } })
+    app
+    assert_raises(Holdfast::Sessions::RememberMeError) { HoldfastSession.logout_everywhere(unique) }
+    app(on_revoke: proc {})
+    assert_equal 0, HoldfastSession.logout_everywhere(unique).count
+  ensure
+    Object.send(:remove_const, :Authentication)
+  end
 end
 
 # The same with Rails' session object and cookie jar.

@@ -88,7 +88,7 @@ class RackDifferentialTest < Minitest::Test
   def test_a_mounted_app_with_its_own_cookie_keeps_a_copied_login_after_the_outer_logout
     options = { key: 'mounted', url: url = ENV.fetch('APP_URL'), redis_server: { path: url }, logger: Logger.new(log) }
     { stock => Rack::Session::Redis, current => HoldfastSession, previous => PreviousSession }.each do |outer, type|
-      mounted = store(type, **options)
+      mounted = store(type, session_namespace: '-', **options)
       browser = log_in(Visitor.new(ActionDispatch::Cookies.new(outer)), default: user = unique)
       copy = nil
       browser.visit { |_, env| mounted.call(env.merge('test.page' => ->(inner) { (copy = inner)['b'] = 2 })) }
