@@ -7,7 +7,6 @@ declare(strict_types=1);
 namespace Holdfast\Symfony;
 
 use Holdfast\Backend\Backend;
-use Holdfast\Backend\Backends;
 use Holdfast\Sessions;
 use Holdfast\Settings;
 use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
@@ -37,7 +36,7 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
             ->setFactory([StorageFactory::class, 'settings'])
             ->setArguments([$values, self::OPTIONS, self::optional('logger'), self::optional('parameter_bag')]);
         $container->register(Backend::class, Backend::class)
-            ->setFactory([Backends::class, 'open'])
+            ->setFactory([StorageFactory::class, 'backend'])
             ->setArguments([$settings]);
         $container->register(self::STORAGE_FACTORY, StorageFactory::class)
             ->setArguments([

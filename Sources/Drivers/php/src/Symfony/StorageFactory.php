@@ -8,6 +8,7 @@ namespace Holdfast\Symfony;
 
 use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
+use Holdfast\Backend\Backends;
 use Holdfast\IgnoredOptions;
 use Holdfast\Lifetime;
 use Holdfast\PhpSerializer;
@@ -71,6 +72,17 @@ final class StorageFactory implements SessionStorageFactoryInterface
         IgnoredOptions::among($settings, $options, ['sid_length', 'sid_bits_per_character']);
         IgnoredOptions::ofStockStore($settings, ['handler_id' => $hasHandler]);
         return $settings;
+    }
+
+    /** @internal The bundle's listener needs the backend before Symfony can log an exception. */
+    public static function backend(#[\SensitiveParameter] Settings $settings): Backend
+    {
+        try {
+            return Backends::open($settings);
+        } catch (InvalidArgumentException $error) {
+            $settings->log($error->getMessage());
+            throw $error;
+        }
     }
 
     public function createStorage(?Request $request): Storage
