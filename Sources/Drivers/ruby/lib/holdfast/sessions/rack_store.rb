@@ -128,6 +128,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     response = Rack::Response::Raw.new(status, headers)
     nesting.commit { commit_session(request, response) }
     delete_remember_cookies(request, response) if visit.logged_out?
+    Holdfast::Sessions::CacheControl.make_private(headers) if error
     [status, headers, body]
   rescue StandardError => e
     body.close if body.respond_to?(:close)
