@@ -65,6 +65,7 @@ import Testing
     ) { lab in
       let (daemon, port) = try await Self.listen(redis: "\(lab.initialMaster.endpoint)", settings)
       var configuration = HoldfastClient.Configuration()
+      configuration.namespace = "shop"
       configuration.makeTLSHandler = { _ in
         try NIOSSLClientHandler(context: context, serverHostname: nil)
       }

@@ -38,6 +38,7 @@ private func newClient(
 ) -> HoldfastClient {
   var configuration = HoldfastClient.Configuration()
   configuration.path = daemon.socketPath
+  configuration.namespace = "-"
   change(&configuration)
   return HoldfastClient(configuration)
 }

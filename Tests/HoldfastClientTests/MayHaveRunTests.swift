@@ -12,4 +12,9 @@ import Testing
   func tooBigMayHaveRunOnlyIfItIsAboutTheReply(reply: String, mayHaveRun: Bool) {
     #expect(HoldfastError(reply: reply).mayHaveRun == mayHaveRun)
   }
+
+  @Test func anUnreplicatedWriteIsAnOutage() {
+    let error = HoldfastError(reply: "UNREPLICATED no replica confirmed the write")
+    #expect(error.isTemporary && error.mayHaveRun)
+  }
 }

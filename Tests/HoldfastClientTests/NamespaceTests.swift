@@ -26,13 +26,34 @@ import Testing
     }
   }
 
-  @Test(arguments: ["a b", "-", "shop@1", "ü", ""])
+  @Test(arguments: ["a b", "-", "shop@1", "ü"])
   func rejectsAnInvalidNameOrATimeWithoutOne(_ name: String) {
     var configuration = HoldfastClient.Configuration()
     (configuration.namespace, configuration.namespaceSince) = (name, 1)
     #expect(throws: WebSessionError.invalidNamespace) {
       try WebSessionManager(url: "memory://", configuration: configuration)
     }
+  }
+
+  @Test(arguments: [nil, ""] as [String?])
+  func aManagerRequiresANamespace(_ name: String?) {
+    var configuration = HoldfastClient.Configuration()
+    configuration.namespace = name
+    for url in ["memory://", "/missing.sock"] {
+      #expect(throws: WebSessionError.missingNamespace) {
+        try WebSessionManager(url: url, configuration: configuration)
+      }
+    }
+    #expect(throws: WebSessionError.missingNamespace) {
+      try WebSessionManager(store: HoldfastClient(configuration))
+    }
+  }
+
+  @Test func aHyphenSelectsTheUnnamedNamespace() throws {
+    var configuration = HoldfastClient.Configuration()
+    configuration.namespace = "-"
+    try configuration.validateNamespace()
+    #expect(configuration.inNamespace([Array("SESSION.GET".utf8)]) { [] } == nil)
   }
 
   @Test func anAdoptingClientSendsItsManagersLabel() throws {
@@ -47,7 +68,10 @@ import Testing
   }
 
   @Test func warnsOnceAboutADatabaseNumber() throws {
-    let browser = try Browser(WebSessionManager(url: "redis://127.0.0.1/3").store)
+    var configuration = HoldfastClient.Configuration()
+    configuration.namespace = "shop"
+    let manager = try WebSessionManager(url: "redis://127.0.0.1/3", configuration: configuration)
+    let browser = try Browser(manager.store)
     for _ in 0..<2 { _ = browser.session() }
     #expect(browser.log.all.count { $0.contains("database number 3") } == 1)
   }

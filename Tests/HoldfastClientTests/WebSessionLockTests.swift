@@ -48,11 +48,25 @@ import Testing
     }
   }
 
+  @Test(arguments: Backend.allCases, [true, false])
+  func anEqualChangeFailsOnlyIfTheAppLocks(_ backend: Backend, locks: Bool) async throws {
+    try await backend.with { store in
+      var browser = try await visitor(store, locks: locks)
+      let late = browser.session()
+      try await late.setLockPolicy(.skip)
+      try await late.setValue(1, forKey: "cart")
+      try await browser.request { try await $0.setValue(1, forKey: "cart") }
+      let isSaved = (try? await late.run {}) != nil
+      #expect(isSaved != locks && browser.log.all.isEmpty)
+    }
+  }
+
   @Test func aLockedSaveSucceedsAfterTwoLostReplies() async throws {
     try await withClient { _, daemon in
       let relay = try Relay(to: .unix(daemon.socketPath))
       defer { relay.stop() }
       var configuration = HoldfastClient.Configuration()
+      configuration.namespace = "shop"
       try configuration.setURL("redis://\(relay.endpoint)")
       let client = HoldfastClient(configuration)
       var browser = try await visitor(client, locks: true)

@@ -159,9 +159,48 @@ import Testing
       #expect(slow.headers.isEmpty)
 
       try await quick.request { try await $0.setLifetime(.seconds(90 * 86_400)) }
-      #expect(quick.headers.first?.hasSuffix("Max-Age=2592000") == true, "the absolute lifetime")
+      #expect(quick.headers.first?.hasSuffix("Max-Age=7776000") == true)
       try await quick.request { try await $0.rotateID() }
-      #expect(quick.headers.first?.hasSuffix("Max-Age=2592000") == true)
+      #expect(quick.headers.first?.hasSuffix("Max-Age=7776000") == true)
+    }
+  }
+
+  @Test(arguments: Backend.allCases, [true, false])
+  func onlyAChosenMaximumShortensALifetime(_ backend: Backend, isChosen: Bool) async throws {
+    try await backend.with { store in
+      var browser = try Browser(store) {
+        if isChosen { $0.absoluteLifetime = .seconds(30 * 86_400) }
+      }
+      try await browser.request { try await $0.login("ann") }
+      try await browser.request { try await $0.setLifetime(.seconds(399 * 86_400)) }
+      let days: Int64 = isChosen ? 30 : 399
+      let id = try #require(browser.id)
+      let session = try #require(try await store.get(id))
+      #expect((session.ttlMilliseconds + 3_600_000) / 86_400_000 == days)
+      #expect(browser.headers.first?.hasSuffix("Max-Age=\(days * 86_400)") == true)
+    }
+  }
+
+  @Test(arguments: Backend.allCases, [true, false])
+  func aRenewalRestartsOnlyTheDefaultMaximum(_ backend: Backend, isChosen: Bool) async throws {
+    try await backend.with { store in
+      var browser = try Browser(store) {
+        $0.cookie = try SessionCookie(maxAgeSeconds: 86_400)
+        if isChosen { $0.absoluteLifetime = .seconds(30 * 86_400) }
+      }
+      try await browser.request { try await $0.login("ann") }
+      let id = try #require(browser.id)
+      try await store.touch(id, address: nil, idle: nil, absolute: .seconds(600), meta: nil)
+      try await store.set(id, Array(#"{"holdfast.renewed":1}"#.utf8))
+      try await browser.request { _ = try await $0.keys() }
+      let session = try #require(try await store.get(id))
+      #expect((session.ttlMilliseconds <= 600_000) == isChosen)
+
+      try await store.touch(id, address: nil, idle: nil, absolute: .seconds(600), meta: nil)
+      try await browser.request { try await $0.rotateID() }
+      let newID = try #require(browser.id)
+      let rotated = try #require(try await store.get(newID))
+      #expect((rotated.ttlMilliseconds <= 600_000) == isChosen, "after a rotation")
     }
   }
 
@@ -240,6 +279,29 @@ import Testing
       try await session.setValue(2, forKey: "token")
     }
     #expect(try await stale.session().keys() == ["token"])
+  }
+
+  @Test func aRevocationWithoutTheRememberMeHookEndsSessionsAndThrows() async throws {
+    var browser = try Browser(InMemorySessions()) {
+      $0.rememberMeCookies = [try SessionCookie(name: "remember")]
+    }
+    let manager = browser.manager
+    let revocations: [(left: Int, run: @Sendable (WebSession) async throws -> Void)] = [
+      (1, { try await $0.revoke($0.devices().first { !$0.isCurrent }?.handle ?? "") }),
+      (1, { try await $0.logoutOthers() }),
+      (0, { try await $0.logoutEverywhere() }),
+      (0, { _ in try await manager.logoutEverywhere("ann") }),
+    ]
+    for (left, revoke) in revocations {
+      try await manager.store.logoutAll("ann", except: nil)
+      for _ in 0..<2 {
+        browser.id = nil
+        try await browser.request { try await $0.login("ann") }
+      }
+      let session = browser.session()
+      await #expect(throws: WebSessionError.missingRememberMeHook) { try await revoke(session) }
+      #expect(try await manager.devices(of: "ann").count == left)
+    }
   }
 
   @Test func aFailingRememberMeHookRevokesNothing() async throws {

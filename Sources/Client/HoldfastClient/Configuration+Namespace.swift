@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension HoldfastClient.Configuration {
-  /// The argument of `SESSION.IN`, or `nil` without a namespace.
+  /// The name that selects the sessions of clients without a namespace.
+  private static let unnamed = "-"
+
+  /// The argument of `SESSION.IN`, or `nil` for the unnamed namespace.
   var namespaceSelector: String? {
-    guard let namespace, !namespace.isEmpty else { return nil }
+    guard let namespace, !namespace.isEmpty, namespace != Self.unnamed else { return nil }
     return namespace + (namespaceSince.map { "@\($0)" } ?? "")
   }
 
+  /// Checks the namespace of a web app, which would otherwise accept other apps' logins.
   func validateNamespace() throws {
-    let name = namespace ?? ""
+    guard let namespace, !namespace.isEmpty else { throw WebSessionError.missingNamespace }
+    let name = namespace == Self.unnamed ? "" : namespace
     let isValid = name.unicodeScalars.enumerated().allSatisfy { index, scalar in
       let letter = Character(scalar)
       return index < 64 && letter.isASCII
@@ -26,5 +31,12 @@ extension HoldfastClient.Configuration {
     guard name.hasPrefix("SESSION."), name != "SESSION.IN" else { return nil }
     if namespaceSince != nil { selector += labels().sorted().map { ",\($0)" }.joined() }
     return [Array("SESSION.IN".utf8), Array(selector.utf8)] + words
+  }
+}
+
+extension SessionStore {
+  /// Checks that a client of the daemon has a valid namespace. Other stores serve only one app.
+  package func validateNamespace() throws {
+    try (self as? HoldfastClient)?.configuration.validateNamespace()
   }
 }

@@ -27,7 +27,8 @@ public final class HoldfastClient: SessionStore, RevocationSource {
     public var password: String?
     /// The app's name, which keeps its sessions and users apart from those of other apps.
     ///
-    /// All apps without a namespace share their sessions.
+    /// ``WebSessionManager`` and the middlewares require it. The name `-` selects the unnamed
+    /// namespace, which all clients without a name share.
     public var namespace: String?
     /// The Unix time in seconds at which an app with existing sessions switches to ``namespace``.
     ///

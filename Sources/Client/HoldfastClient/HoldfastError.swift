@@ -41,9 +41,9 @@ public enum HoldfastError: Error, Sendable, Equatable {
   /// Whether the error is transient. Respond with status 503 and keep the visitor's cookie.
   public var isTemporary: Bool {
     switch self {
-    case .noMaster, .uncertain, .overloaded, .unreachable, .connectionLost: true
+    case .noMaster, .uncertain, .unreplicated, .overloaded, .unreachable, .connectionLost: true
     case .noSession, .conflict, .lockLost, .lockBusy, .bindingMismatch, .sessionLimit, .idTaken,
-      .tooBig, .unreplicated, .denied, .other, .unexpectedAnswer:
+      .tooBig, .denied, .other, .unexpectedAnswer:
       false
     }
   }
@@ -160,7 +160,7 @@ extension HoldfastError: CustomStringConvertible {
   /// Whether a middleware answers with status 503. This includes a busy or lost lock.
   package var isUnavailable: Bool {
     switch self {
-    case .lockBusy, .lockLost, .unreplicated: true
+    case .lockBusy, .lockLost: true
     default: isTemporary
     }
   }

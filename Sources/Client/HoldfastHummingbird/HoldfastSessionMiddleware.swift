@@ -3,6 +3,7 @@
   import HTTPTypes
   import HoldfastClient
   import Hummingbird
+  import Logging
 
   /// A middleware that gives each request its session, as opaque bytes, in `RequestScope.current`.
   ///
@@ -14,11 +15,14 @@
     private let cookie: SessionCookie
     private let merge: RequestScope.Merge?
     private let address: (@Sendable (Request, Context) -> String?)?
+    /// The error in the store's configuration, which fails every request.
+    private let mistake: (any Error)?
 
     /// Creates the middleware.
     ///
     /// - Parameters:
-    ///   - store: A `HoldfastClient`, or `InMemorySessions` in tests.
+    ///   - store: A `HoldfastClient`, or `InMemorySessions` in tests. If the client has no
+    ///     namespace, every request fails with `WebSessionError.missingNamespace`.
     ///   - cookie: The session cookie.
     ///   - merge: Resolves conflicts between concurrent requests. If `nil`, the slower request
     ///     fails.
@@ -32,6 +36,12 @@
       self.cookie = cookie
       self.merge = merge
       self.address = address
+      do {
+        try store.validateNamespace()
+        mistake = nil
+      } catch {
+        mistake = error
+      }
     }
 
     /// Handles a request with its session.
@@ -47,12 +57,18 @@
       _ request: Request, context: Context,
       next: (Request, Context) async throws -> Response
     ) async throws -> Response {
+      if let mistake {
+        context.logger.error("\(mistake)")
+        throw mistake
+      }
       let session = RequestScope(
         store, id: cookie.id(in: request.headers[values: .cookie]),
         address: address?(request, context), merge: merge)
       do {
         var response = try await session.run { try await next(request, context) }
-        response.headers.append(contentsOf: await cookieHeaders(after: session))
+        let headers = await cookieHeaders(after: session)
+        response.headers.append(contentsOf: headers)
+        if !headers.isEmpty { response.headers.forbidSharedCaching() }
         return response
       } catch {
         // A login or logout before the error has still changed the id.

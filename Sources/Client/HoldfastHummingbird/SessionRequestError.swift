@@ -26,6 +26,7 @@
         try (cause as? any HTTPResponseError)?.response(from: request, context: context)
         ?? Response(status: status)
       response.headers.append(contentsOf: headers)
+      response.headers.forbidSharedCaching()
       return response
     }
   }

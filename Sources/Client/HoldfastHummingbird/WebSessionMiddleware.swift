@@ -58,8 +58,10 @@
         log: { logger.warning("\($0)") })
       do {
         var response = try await session.run { try await next(request, context) }
+        let headers = await cookieHeaders(of: session)
         // The app's own cookies come last, so that they take precedence.
-        response.headers.insert(contentsOf: await cookieHeaders(of: session), at: 0)
+        response.headers.insert(contentsOf: headers, at: 0)
+        if !headers.isEmpty { response.headers.forbidSharedCaching() }
         return response
       } catch {
         if error is HoldfastError || error is WebSessionError {

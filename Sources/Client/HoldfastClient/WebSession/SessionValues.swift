@@ -23,12 +23,9 @@ struct SessionValues: Equatable {
     set { object[Self.renewedKey] = newValue.map { Array("\($0)".utf8) } }
   }
 
-  /// Whether saving these values would replace a change that was made from `base` to `theirs`.
-  func overwrites(_ theirs: JSONObject, base: SessionValues) -> Bool {
-    (keys + base.keys).contains { key in
-      object[key] != base.object[key] && theirs[key] != base.object[key]
-        && theirs[key] != object[key]
-    }
+  /// The keys that both these values and `theirs` have changed since `base`, even to equal values.
+  func conflictingKeys(with theirs: JSONObject, base: SessionValues) -> [String] {
+    (keys + base.keys).filter { object[$0] != base.object[$0] && theirs[$0] != base.object[$0] }
   }
 
   private func number(_ key: String) -> Int? {

@@ -16,8 +16,8 @@ extension WebSession {
   ///
   /// - Parameter handle: The handle from ``devices()``.
   /// - Returns: Whether the user had such a session.
-  /// - Throws: ``WebSessionError/notLoggedIn``, ``HoldfastError`` if the store fails, or the error
-  ///   of the remember-me hook.
+  /// - Throws: ``WebSessionError/notLoggedIn``, ``HoldfastError`` if the store fails, the error of
+  ///   the remember-me hook, or ``WebSessionError/missingRememberMeHook`` after the revocation.
   @discardableResult public func revoke(_ handle: String) async throws -> Bool {
     guard let user = try await user() else { throw WebSessionError.notLoggedIn }
     guard try await handle == self.handle() else {
@@ -30,13 +30,13 @@ extension WebSession {
   /// Revokes all of the logged-in user's sessions except this one, as after a password change.
   ///
   /// - Returns: The number of revoked sessions, and whether the revocation survives a failover.
-  /// - Throws: ``WebSessionError/notLoggedIn``, ``HoldfastError`` if the store fails, or the error
-  ///   of the remember-me hook.
+  /// - Throws: ``WebSessionError/notLoggedIn``, ``HoldfastError`` if the store fails, the error of
+  ///   the remember-me hook, or ``WebSessionError/missingRememberMeHook`` after the revocation.
   @discardableResult public func logoutOthers() async throws -> Ended {
     guard let user = try await user(), let id = stored?.id else {
       throw WebSessionError.notLoggedIn
     }
-    return try await manager.logoutAll(user, except: id)
+    return try manager.reporting(await manager.logoutAll(user, except: id))
   }
 
   /// Revokes all of the logged-in user's sessions, including this one.
@@ -44,16 +44,16 @@ extension WebSession {
   /// To log out another user, call ``WebSessionManager/logoutEverywhere(_:)``.
   ///
   /// - Returns: The number of revoked sessions, and whether the revocation survives a failover.
-  /// - Throws: ``WebSessionError/notLoggedIn``, ``HoldfastError`` if the store fails, or the error
-  ///   of the remember-me hook.
+  /// - Throws: ``WebSessionError/notLoggedIn``, ``HoldfastError`` if the store fails, the error of
+  ///   the remember-me hook, or ``WebSessionError/missingRememberMeHook`` after the revocation.
   @discardableResult public func logoutEverywhere() async throws -> Ended {
     guard let user = try await user() else { throw WebSessionError.notLoggedIn }
-    let ended = try await manager.logoutEverywhere(user)
+    let ended = try await manager.logoutAll(user, except: nil)
     await exclusively {
       await didEnd()
       deletesRememberMeCookies = true
     }
-    return ended
+    return try manager.reporting(ended)
   }
 
   private func handle() async throws -> String? {

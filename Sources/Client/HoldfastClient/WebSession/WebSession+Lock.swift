@@ -5,8 +5,8 @@ extension WebSession {
   public enum LockPolicy: Sendable, Equatable {
     /// Locks the session. If `wait` is `nil`, ``WebSessionSettings/lockWait`` applies.
     case lock(wait: Duration? = nil)
-    /// Neither takes the lock nor waits for it. In an app that locks, a save that would overwrite
-    /// a concurrent change fails with ``HoldfastError/lockBusy(remainingMilliseconds:)``.
+    /// Neither takes the lock nor waits for it. In an app that locks, a save of a key that another
+    /// request has changed fails with ``HoldfastError/lockBusy(remainingMilliseconds:)``.
     case skip
   }
 

@@ -51,7 +51,8 @@ extension WebSession {
       if hasFormerData, stored?.user == nil { forget(becoming: .empty) }
       startOverIfSuperseded()
       guard let stored else { return false }
-      if try await changeID(of: stored, SessionOptions(address: address)) { return true }
+      let options = SessionOptions(absolute: renewedAbsoluteLifetime, address: address)
+      if try await changeID(of: stored, options) { return true }
       forget(becoming: .superseded)
       return false
     }

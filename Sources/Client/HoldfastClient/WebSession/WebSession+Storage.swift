@@ -6,6 +6,12 @@ extension WebSession {
 
   var cookieSeconds: Int? { values.lifetime ?? settings.cookie.maxAgeSeconds }
 
+  /// The maximum lifetime that starts again with a new cookie, or `nil` if the deadline is fixed.
+  var renewedAbsoluteLifetime: Duration? {
+    guard settings.chosenAbsoluteLifetime == nil, cookieSeconds != nil else { return nil }
+    return settings.absoluteLifetime(for: values.lifetime)
+  }
+
   func loadIfNeeded() async throws {
     guard case .unread = state else { return }
     guard let givenID else { return forget(becoming: .empty) }
@@ -96,29 +102,43 @@ extension WebSession {
   }
 
   private func update(_ stored: Stored) async throws {
+    let hasChanges = values != stored.base
     let hasNewLifetime = values.lifetime != stored.base.lifetime
-    if hasNewLifetime, let seconds = values.lifetime {
-      try await ignoringUnreplicated {
-        try await store.touch(
-          stored.id, address: address, idle: .seconds(seconds), absolute: nil, meta: nil)
-      }
-    }
-    // A cookie with `Max-Age` must be renewed, but never after a concurrent login has replaced it.
-    // Recording the renewal in the session proves that the id is still valid, without another read.
     let now = Int(WallClock.milliseconds / 1000)
     let isRenewalDue = cookieSeconds.map { now - (values.renewed ?? 0) >= max(1, $0 / 10) } ?? false
-    if isRenewalDue || hasNewLifetime { values.renewed = now }
-    guard values != stored.base else { return }
-    try await ignoringUnreplicated { try await write(stored) }
-    if isRenewalDue || hasNewLifetime || stored.id != givenID { sendsCookie = true }
+    let renewsCookie = isRenewalDue || hasNewLifetime
+    guard hasChanges || renewsCookie else { return }
+    do {
+      if renewsCookie {
+        try await extend(stored, idleSeconds: hasNewLifetime ? values.lifetime : nil)
+        // A cookie must not be renewed after a concurrent login has replaced it. Recording the
+        // renewal in the session proves that the id is still valid, without another read.
+        values.renewed = now
+      }
+      try await write(stored)
+    } catch HoldfastError.unreplicated where !hasChanges {
+      // The request only read, and the browser's cookie is still valid.
+      return
+    }
+    if renewsCookie || stored.id != givenID { sendsCookie = true }
+  }
+
+  /// Makes the session last as long as its renewed cookie, unless the app has chosen a maximum.
+  private func extend(_ stored: Stored, idleSeconds: Int?) async throws {
+    let absolute = renewedAbsoluteLifetime
+    guard idleSeconds != nil || absolute != nil else { return }
+    try await store.touch(
+      stored.id, address: address, idle: idleSeconds.map { .seconds($0) }, absolute: absolute,
+      meta: nil)
   }
 
   /// Saves the session. If another request has saved it meanwhile, merges the changes by key. The
   /// daemon's merge does not report a key that both requests changed, so that is checked here
   /// first.
   private func write(_ stored: Stored) async throws {
-    let mayOverwrite = lock != nil || lockPolicy != .skip || !settings.locksSessions
+    let mayOverwrite = lock != nil || (lockWait == nil && !settings.locksSessions)
     var (data, version) = (values.object, stored.version)
+    var hasLostReply = false
     for _ in 0..<Self.writesMax {
       do {
         if let token = lock?.token,
@@ -131,17 +151,22 @@ extension WebSession {
         try await store.set(
           stored.id, data.bytes, version: version, token: lock?.token, keepingTTL: false)
         return
-      } catch HoldfastError.conflict, HoldfastError.connectionLost {}
+      } catch HoldfastError.connectionLost where !hasLostReply {
+        // Finding this data in the session would prove neither who wrote it nor that it is
+        // replicated. The daemon recognizes a repeated write by its token, or reports a conflict.
+        hasLostReply = true
+        continue
+      } catch HoldfastError.conflict {}
       let current = try await store.load(stored.id, address: address)
-      // A write whose reply was lost may have succeeded, and released the lock.
-      if current.data == data.bytes { return }
       guard let theirs = current.data.isEmpty ? JSONObject() : JSONObject(current.data) else {
         throw HoldfastError.conflict(version: current.version)
       }
-      if values.overwrites(theirs, base: stored.base) {
-        guard mayOverwrite else { throw HoldfastError.lockBusy(remainingMilliseconds: nil) }
-        if let warning = manager.conflictWarning.take() { log(warning) }
+      let keys = values.conflictingKeys(with: theirs, base: stored.base)
+      guard mayOverwrite || keys.isEmpty else {
+        throw HoldfastError.lockBusy(remainingMilliseconds: nil)
       }
+      let overwrites = keys.contains { theirs[$0] != values.object[$0] }
+      if overwrites, let warning = manager.conflictWarning.take() { log(warning) }
       if mayOverwrite {
         return try await store.merge(
           stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
@@ -151,10 +176,5 @@ extension WebSession {
       data.apply(from: stored.base.object, to: values.object)
     }
     throw HoldfastError.lockBusy(remainingMilliseconds: nil)
-  }
-
-  /// `UNREPLICATED` counts as success, because the master has the write.
-  private func ignoringUnreplicated(_ write: () async throws -> Void) async throws {
-    do { try await write() } catch HoldfastError.unreplicated {}
   }
 }

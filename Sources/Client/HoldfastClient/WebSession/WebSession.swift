@@ -125,7 +125,8 @@ public actor WebSession {
 
   /// The values of the `Set-Cookie` headers that the response needs, also after an error.
   ///
-  /// Send them before the app's own, so that a new remember-me cookie overrides a deletion.
+  /// Send them before the app's own, so that a new remember-me cookie overrides a deletion. A
+  /// response with any of them needs `Cache-Control: private`.
   public var setCookieHeaders: [String] {
     var headers = deletesRememberMeCookies ? settings.rememberMeCookies.map(\.deletion) : []
     switch state {
@@ -180,13 +181,14 @@ public actor WebSession {
   /// The lifetime is saved at the end of the request and applies to later requests too.
   ///
   /// - Parameter lifetime: How long the session lasts without use. It is rounded up to seconds and
-  ///   limited to ``WebSessionSettings/absoluteLifetime``.
+  ///   limited to ``WebSessionSettings/absoluteLifetime`` if the app has set that.
   /// - Throws: ``WebSessionError`` if the lifetime is not positive or the request has finished, or
   ///   ``HoldfastError`` if the session cannot be read.
   public func setLifetime(_ lifetime: Duration) async throws {
     guard lifetime > .zero else { throw WebSessionError.invalidSetting("lifetime") }
+    let limit = settings.chosenAbsoluteLifetime ?? WebSessionSettings.lifetimeMax
     try await changing {
-      values.lifetime = max(1, Int(clamping: min(lifetime, settings.absoluteLifetime).wholeSeconds))
+      values.lifetime = max(1, Int(clamping: min(lifetime, limit).wholeSeconds))
     }
   }
 

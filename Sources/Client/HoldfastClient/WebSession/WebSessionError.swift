@@ -18,14 +18,23 @@ public struct WebSessionError: Error, Sendable, Equatable, CustomStringConvertib
   /// The address starts with `rediss://`, but no TLS handler is configured.
   public static let missingTLSHandler = Self(
     "A rediss:// address requires TLS. Set HoldfastClient.Configuration.makeTLSHandler first.")
+  /// The client's configuration has no namespace.
+  public static let missingNamespace = Self(
+    "The app has no namespace, so it would accept other apps' logins. Set "
+      + "HoldfastClient.Configuration.namespace to a name of its own, such as \"shop\", or to "
+      + "\"-\" to keep the sessions of one existing app that had no name.")
   /// The namespace or the time of the switch to it is invalid.
   public static let invalidNamespace = Self(
     "The namespace must be 1 to 64 letters, digits, dots, hyphens and underscores, starting with a "
-      + "letter or digit. namespaceSince must be a Unix time in seconds, and requires a namespace.")
+      + "letter or digit. namespaceSince must be a Unix time in seconds, and requires such a name.")
   /// IP binding is enabled, but the visitor's address is unknown.
   public static let missingAddress = Self(
     "IP binding is enabled, but the visitor's address is unknown. "
       + "Use a request context that has the remote address, or pass an address function.")
+  /// The sessions were revoked, but the app has no hook that invalidates its remember-me cookies.
+  public static let missingRememberMeHook = Self(
+    "The sessions were revoked, but a remember-me cookie can log the user in again. "
+      + "Set WebSessionSettings.invalidateRememberMeTokens.")
   /// The user id is empty, or is `*`, which the daemon interprets as all users.
   public static let invalidUser = Self("The user id must not be empty or \"*\".")
   /// The value is not valid JSON.

@@ -26,19 +26,18 @@ public struct WebSessionManager: Sendable {
   /// - Parameters:
   ///   - store: A client of the daemon, or ``InMemorySessions``.
   ///   - settings: The cookie, lifetimes and login policies.
-  /// - Throws: ``WebSessionError`` if a setting is invalid.
+  /// - Throws: ``WebSessionError`` if a setting is invalid, or the client has no namespace.
   public init(store: any WebSessionStore, settings: WebSessionSettings = .init()) throws {
     try settings.validate()
-    let configuration = (store as? HoldfastClient)?.configuration
-    try configuration?.validateNamespace()
-    let database = configuration?.ignoredDatabase
+    try store.validateNamespace()
+    let database = (store as? HoldfastClient)?.configuration.ignoredDatabase
     let label = "swift:\(settings.cookie.name)" + (database.map { ":\($0)" } ?? "")
     if let client = store as? HoldfastClient { client.labels.withLock { _ = $0.insert(label) } }
     self.label = label
     warning = PendingWarning(
       database.map {
-        "Holdfast ignores the database number \($0) in its URL. To keep this app's sessions apart "
-          + "from those of other apps, set HoldfastClient.Configuration.namespace."
+        "Holdfast ignores the database number \($0) in its URL. Only "
+          + "HoldfastClient.Configuration.namespace keeps the sessions of apps apart."
       })
     self.store = store
     self.settings = settings
@@ -49,9 +48,10 @@ public struct WebSessionManager: Sendable {
   /// - Parameters:
   ///   - url: A socket path, `unix:///path`, `redis://[:password@]host[:port]`, `rediss://…`, or
   ///     `memory://` for an in-memory store.
-  ///   - configuration: The password, timeouts and protocol. A password in `url` takes precedence.
+  ///   - configuration: The namespace, which is required, and the password, timeouts and protocol.
+  ///     A password in `url` takes precedence.
   ///   - settings: The cookie, lifetimes and login policies.
-  /// - Throws: ``WebSessionError`` if the address or a setting is invalid.
+  /// - Throws: ``WebSessionError`` if the address or a setting is invalid, or there is no namespace.
   public init(
     url: String, configuration: HoldfastClient.Configuration = .init(),
     settings: WebSessionSettings = .init()
@@ -93,21 +93,30 @@ public struct WebSessionManager: Sendable {
   ///   - handle: The handle from a device list.
   ///   - user: The session's user. A handle of another user's session revokes nothing.
   /// - Returns: The number of revoked sessions, and whether the revocation survives a failover.
-  /// - Throws: ``HoldfastError`` if the store fails, or the error of the remember-me hook.
+  /// - Throws: ``HoldfastError`` if the store fails, the error of the remember-me hook, or
+  ///   ``WebSessionError/missingRememberMeHook`` after the revocation.
   @discardableResult
   public func revoke(_ handle: String, of user: String) async throws -> Ended {
     try await settings.invalidateRememberMeTokens?(user)
-    return try await store.kill(handle, of: user)
+    return try reporting(await store.kill(handle, of: user))
   }
 
   /// Invalidates a user's remember-me tokens and revokes all of the user's sessions.
   ///
   /// - Parameter user: The user's id.
   /// - Returns: The number of revoked sessions, and whether the revocation survives a failover.
-  /// - Throws: ``WebSessionError/invalidUser``, ``HoldfastError`` if the store fails, or the error
-  ///   of the remember-me hook.
+  /// - Throws: ``WebSessionError/invalidUser``, ``HoldfastError`` if the store fails, the error of
+  ///   the remember-me hook, or ``WebSessionError/missingRememberMeHook`` after the revocation.
   @discardableResult public func logoutEverywhere(_ user: String) async throws -> Ended {
-    try await logoutAll(user, except: nil)
+    try reporting(await logoutAll(user, except: nil))
+  }
+
+  /// Returns a revocation's result, unless a remember-me cookie can undo the revocation.
+  func reporting(_ ended: Ended) throws -> Ended {
+    guard settings.rememberMeCookies.isEmpty || settings.invalidateRememberMeTokens != nil else {
+      throw WebSessionError.missingRememberMeHook
+    }
+    return ended
   }
 
   func logoutAll(_ user: String, except id: SessionID?) async throws -> Ended {

@@ -18,8 +18,15 @@ public struct WebSessionSettings: Sendable {
   /// How long an unused session lasts. If `nil`, this is the cookie's `maxAgeSeconds`, or else the
   /// daemon's default.
   public var idleTimeout: Duration?
-  /// The maximum lifetime of a session, however often it is used. The default is 30 days.
-  public var absoluteLifetime = Duration.seconds(30 * 86_400)
+  /// The maximum lifetime of a session, however often it is used.
+  ///
+  /// Unless you set it, it is the longest of 30 days, the idle timeout and the cookie's lifetime,
+  /// and starts again whenever a cookie with `Max-Age` is renewed.
+  public var absoluteLifetime: Duration {
+    get { absoluteLifetime(for: nil) }
+    set { chosenAbsoluteLifetime = newValue }
+  }
+  private(set) var chosenAbsoluteLifetime: Duration?
   /// The maximum number of sessions per user, or `nil` for only the daemon's limit.
   public var limit: Int?
   /// What happens when a login exceeds ``limit``. The default evicts the oldest session.
@@ -39,12 +46,18 @@ public struct WebSessionSettings: Sendable {
   /// With zero, a busy session fails immediately. A failover still only pauses the request.
   public var lockWait: Duration?
   /// The app's remember-me cookies, which a logout deletes.
+  ///
+  /// Without ``invalidateRememberMeTokens``, revoking other sessions then throws
+  /// ``WebSessionError/missingRememberMeHook``.
   public var rememberMeCookies: [SessionCookie] = []
   /// Invalidates a user's remember-me tokens, which would otherwise log a revoked device in again.
   ///
   /// It is called with the user's id before any of the user's other sessions is revoked. If it
   /// throws, nothing is revoked.
   public var invalidateRememberMeTokens: (@Sendable (_ user: String) async throws -> Void)?
+
+  /// The longest lifetime that the daemon accepts.
+  static let lifetimeMax = Duration.seconds(3650 * 86_400)
 
   /// Creates the default settings.
   public init() {}
@@ -57,6 +70,13 @@ public struct WebSessionSettings: Sendable {
     if let lockWait, lockWait < .zero { throw WebSessionError.negativeLockWait }
   }
 
+  /// The maximum lifetime of one session. `lifetime` is the session's own, in seconds.
+  func absoluteLifetime(for lifetime: Int?) -> Duration {
+    let cookieLifetime = Duration.seconds(lifetime ?? cookie.maxAgeSeconds ?? 0)
+    return chosenAbsoluteLifetime
+      ?? min(max(.seconds(30 * 86_400), idleTimeout ?? .zero, cookieLifetime), Self.lifetimeMax)
+  }
+
   /// The options for a new session or a login. `lifetime` is the session's own, in seconds.
   func options(
     user: String?, address: String?, userAgent: String?, label: String, lifetime: Int?
@@ -64,9 +84,9 @@ public struct WebSessionSettings: Sendable {
     let idle =
       lifetime.map { Duration.seconds($0) } ?? idleTimeout
       ?? cookie.maxAgeSeconds.map { Duration.seconds($0) }
+    let absolute = absoluteLifetime(for: lifetime)
     var options = SessionOptions(
-      user: user, idle: idle.map { min($0, absoluteLifetime) }, absolute: absoluteLifetime,
-      address: address)
+      user: user, idle: idle.map { min($0, absolute) }, absolute: absolute, address: address)
     guard user != nil else { return options }
     options.meta = SessionDevice.meta(userAgent: userAgent, label: label)
     options.limit = limit.map { ($0, limitPolicy) }

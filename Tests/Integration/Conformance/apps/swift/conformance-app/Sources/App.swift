@@ -10,7 +10,7 @@ import Hummingbird
     let sessions = try makeManager()
     let router = Router(context: HoldfastRequestContext.self)
     router.get("/ready") { _, _ in "ready" }
-    // Not part of the suite's protocol: `test` uses this route to check the older middleware.
+    // Not part of the suite's protocol: `test` uses the routes /bytes, /unnamed and /public.
     router.group("/bytes")
       .add(middleware: HoldfastSessionMiddleware(sessions.store, cookie: sessions.settings.cookie))
       .get { _, _ -> String in
@@ -18,7 +18,16 @@ import Hummingbird
         try await scope.regenerate(SessionOptions(user: "ann"))
         throw HTTPError(.forbidden)
       }
+    router.group("/unnamed")
+      .add(
+        middleware: HoldfastSessionMiddleware(HoldfastClient(), cookie: sessions.settings.cookie)
+      )
+      .get { _, _ in "unreachable" }
     router.add(middleware: WebSessionMiddleware(sessions))
+    router.get("/public") { _, _ -> Response in
+      try await WebSession.current.login("ann")
+      return Response(status: .ok, headers: [.cacheControl: "Public, max-age=60, s-maxage=600"])
+    }
     let routes: [String: WebSession.LockPolicy?] = [
       "/do": nil, "/unlocked": .skip, "/patient": .lock(wait: .seconds(20)),
     ]
@@ -43,7 +52,7 @@ import Hummingbird
   private static func makeManager() throws -> WebSessionManager {
     var configuration = HoldfastClient.Configuration()
     configuration.password = variable("PASSWORD")
-    configuration.namespace = variable("NAMESPACE")
+    configuration.namespace = variable("NAMESPACE") ?? "-"
     configuration.namespaceSince = try variable("NAMESPACE_SINCE").map {
       Int64(try Date($0, strategy: .iso8601).timeIntervalSince1970)
     }
