@@ -51,7 +51,7 @@ public struct WebSessionManager: Sendable {
   ///   - configuration: The namespace, which is required, and the password, timeouts and protocol.
   ///     A password in `url` takes precedence.
   ///   - settings: The cookie, lifetimes and login policies.
-  /// - Throws: ``WebSessionError`` if the address or a setting is invalid, or there is no namespace.
+  /// - Throws: ``WebSessionError`` for an invalid address or setting, or a missing namespace.
   public init(
     url: String, configuration: HoldfastClient.Configuration = .init(),
     settings: WebSessionSettings = .init()
