@@ -38,8 +38,8 @@ export interface OldSession {
 export interface Options {
   /** A socket path, a `unix://`, `redis://` or `rediss://` URL, or `memory://`. */
   url?: string;
-  /** The app's name. Apps without one share their sessions and users. */
-  sessionNamespace?: string;
+  /** A name of the app's own, or `-` to keep the sessions of one existing app that had no name. */
+  sessionNamespace: string;
   /** When an existing app switches to its namespace: a time after the rollout. Text is ISO 8601, and defaults to UTC. */
   namespaceSince?: Date | string;
   /** A client to use for commands. Revocation events still need `url`. */
@@ -54,7 +54,7 @@ export interface Options {
   timeoutSeconds?: number;
   /** One idle timeout for all sessions, instead of each cookie's `maxAge`. */
   idleSeconds?: number;
-  /** The absolute lifetime. */
+  /** The absolute lifetime. Without it, a session is not cut off before its cookie expires. */
   days?: number;
   /** Makes requests of one session wait for each other. Requires `middleware()`. */
   lock?: boolean;
@@ -66,9 +66,14 @@ export interface Options {
   limitPolicy?: 'evict' | 'reject';
   /** Binds a session to the IP address of its login. Requires `middleware()`. */
   bind?: 'off' | 'report' | 'enforce';
-  /** Returns a session's user. The default reads Passport's entry. */
+  /**
+   * The session key that holds the user, or false if the app has no logins or calls `login()`. The middleware
+   * requires it, unless Passport is loaded or `userFrom` is set.
+   */
+  userKey?: string | false;
+  /** Returns a session's user. The default reads `userKey` and Passport's entry. */
   userFrom?: (session: SessionData) => string | number | null | undefined;
-  /** The results of `userFrom` that mark a guest. The default is `[0]`. */
+  /** The values of `userKey` or `userFrom` that mark a guest. The default is `[0]`. */
   guestIDs?: Array<string | number>;
   /** The cookies to delete at logout: names, or a name with the options for `res.clearCookie`. */
   rememberCookies?: Array<string | { name: string; path?: string; domain?: string; secure?: boolean }>;
@@ -125,18 +130,23 @@ export class HoldfastError extends Error {
   code: string;
   /** The HTTP status that Express sends for this error. */
   status: number;
+  /** The headers that Express sends for this error. */
+  headers: Record<string, string>;
 }
 
 /** Sessions are temporarily unavailable. Express sends status 503 with `Retry-After`. */
-export class UnavailableError extends HoldfastError {
-  headers: Record<string, string>;
-}
+export class UnavailableError extends HoldfastError {}
 
 /** Another request held the session's lock for too long, or changed the same key while this one had no lock. */
 export class SessionBusyError extends UnavailableError {}
 
 /** A login was rejected because the user has too many sessions. Express sends status 409. */
 export class SessionLimitError extends HoldfastError {}
+
+/** The sessions were revoked, but the app has remember-me cookies whose tokens `onRevoke` has not invalidated. */
+export class RememberMeError extends HoldfastError {
+  revocation: Revocation;
+}
 
 /** A store for express-session that uses Holdfast's native sessions. */
 export class HoldfastStore extends session.Store {
@@ -145,13 +155,13 @@ export class HoldfastStore extends session.Store {
   /** The maximum attempts of a login that conflicts with other writes. `update()` makes ten times as many. */
   static MERGES_MAX: number;
 
-  /** @throws {TypeError} If a setting is invalid. */
-  constructor(options?: Options);
-  constructor(clientOrURL: RedisClient | string, options?: Options);
+  /** @throws {TypeError} If a setting is missing or invalid. */
+  constructor(options: Options);
+  constructor(clientOrURL: RedisClient | string, options: Options);
 
   readonly client: RedisClient | undefined;
   idleSeconds: number | undefined;
-  absoluteSeconds: number;
+  absoluteSeconds: number | undefined;
 
   /** Returns express-session's middleware for this store. `resave` and `saveUninitialized` default to false. */
   middleware(
@@ -181,7 +191,7 @@ export class HoldfastStore extends session.Store {
 
   /**
    * Revokes the sessions of all apps that share the daemon's key prefix, without calling `onRevoke`. Only an
-   * administrator of the daemon may do that, and only without a namespace. Returns a promise without `done`.
+   * administrator of the daemon may do that, and only with the namespace `-`. Returns a promise without `done`.
    */
   clear(done?: (error?: any, result?: Revocation) => void): any;
 

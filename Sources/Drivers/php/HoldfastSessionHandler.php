@@ -7,6 +7,7 @@ use Holdfast\Backend\Backends;
 use Holdfast\Exception\ConnectionException;
 use Holdfast\Laravel\LaravelLabel;
 use Holdfast\Laravel\RequestEnd;
+use Holdfast\Native\Cookie;
 use Holdfast\Native\Handler;
 use Holdfast\Settings;
 
@@ -31,37 +32,48 @@ final class HoldfastSessionHandler implements
     /**
      * @param string $socket A socket path, or any other value of the `url` setting.
      * @param bool $isLocking Whether requests of one session wait for each other. Otherwise the last write wins.
-     * @param int $idleSeconds The idle timeout. `session.gc_maxlifetime` is ignored.
-     * @param int $days The absolute lifetime.
+     * @param ?int $idleSeconds The setting `idle`.
+     * @param ?int $days The setting `absolute`, in days.
      * @param ?Closure $onUnknownID Makes a framework replace an id that has no session.
-     * @param ?string $namespace The setting `namespace`.
+     * @param ?string $namespace The setting `namespace`, which is required.
      * @param DateTimeInterface|string|null $namespaceSince The setting `namespace_since`.
+     * @param bool $cookieDefaults The setting `cookie_defaults`.
+     * @param string|false|null $userKey The setting `user_key`, which is required. False if you call `belongsTo()`.
      */
     public function __construct(
         #[\SensitiveParameter] string $socket = '/run/holdfast/holdfast.sock',
         bool $isLocking = true,
-        int $idleSeconds = 7200,
-        int $days = 30,
+        ?int $idleSeconds = null,
+        ?int $days = null,
         ?Closure $onUnknownID = null,
         ?string $namespace = null,
         DateTimeInterface|string|null $namespaceSince = null,
+        bool $cookieDefaults = true,
+        string|false|null $userKey = null,
     ) {
         // Earlier releases passed the address to phpredis, which also accepts a host name.
         $url = preg_match('~^/|://~', $socket) ? preg_replace(['~^tcp:~', '~^tls:~'], ['redis:', 'rediss:'], $socket)
             : "redis://$socket";
         $settings = new Settings([
-            'url' => $url, 'lock' => $isLocking, 'idle' => $idleSeconds, 'absolute' => $days * 86400,
+            'url' => $url, 'lock' => $isLocking, 'idle' => $idleSeconds,
+            'absolute' => $days === null ? null : $days * 86400, 'user_key' => $userKey,
             'namespace' => $namespace, 'namespace_since' => $namespaceSince,
         ]);
         // After a switch to the Laravel provider, a password change must still find these sessions.
         $settings->label = LaravelLabel::ofRunningApp($settings);
         $this->backend = Backends::open($settings);
-        $this->handler = new Handler($this->backend, $settings, null, $onUnknownID);
+        $key = $settings->requireUserKey();
+        if ($key !== null && $onUnknownID !== null) {
+            throw new InvalidArgumentException('With onUnknownID, pass false as userKey and call belongsTo().');
+        }
+        $this->handler = new Handler($this->backend, $settings, $key, $key !== null, $onUnknownID);
         if ($onUnknownID !== null) {
             RequestEnd::close($this->handler);
         } elseif (function_exists('session_status') && session_status() === PHP_SESSION_NONE && !headers_sent()) {
             // Without strict mode, PHP would store data under an id that the browser chose.
             ini_set('session.use_strict_mode', '1');
+            $cookieDefaults && Cookie::applyDefaults();
+            Cookie::keepPrivateWhenSent();
         }
     }
 

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Holdfast's native sessions for Starlette and FastAPI.
 
-    holdfast = Holdfast(namespace="shop")
+    holdfast = Holdfast(namespace="shop", user_key="user_id")
     app.add_middleware(SessionMiddleware, holdfast=holdfast)
 
-`request.session` works as usual. Call `await holdfast.login(request, user)` and `await holdfast.logout(request)`.
-The package's README lists the options.
+`request.session` works as usual, and storing a user's id under `user_key` logs that user in. The package's README lists
+the options.
 """
 from __future__ import annotations
 
@@ -32,13 +32,14 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from holdfast_sessions import (
-    ConfigurationError, Device, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError,
-    lock_policy, namespaces, users,
+    ConfigurationError, Device, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
+    SessionLimitError, lock_policy, namespaces, remember_me, users,
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
-from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime
+from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime, require_user_key
 from holdfast_sessions.errors import error_page, is_outage
+from holdfast_sessions.headers import is_https, make_private
 from holdfast_sessions.lifecycle import Lifecycle
 from holdfast_sessions.lock import SessionLock
 from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
@@ -49,8 +50,9 @@ from holdfast_sessions.starlette_state import RequestState, Session, UnloadedSes
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "Device", "Holdfast", "Revocation", "RevocationEvent", "SessionBusyError", "SessionConflictError",
-    "SessionLimitError", "SessionMiddleware", "Starsessions", "session_lock", "session_lock_exempt",
+    "Device", "Holdfast", "RememberMeError", "Revocation", "RevocationEvent", "SessionBusyError",
+    "SessionConflictError", "SessionLimitError", "SessionMiddleware", "Starsessions", "session_lock",
+    "session_lock_exempt",
 ]
 
 _SCOPE_KEY = "holdfast"
@@ -76,8 +78,8 @@ class Starsessions:
 class Holdfast:
     """The session store of an app. `options` are the keyword arguments in the package's README.
 
-    `lifetime` is the idle timeout and the cookie's lifetime, in seconds. If `user_key` names a session key, storing a
-    user's id there logs that user in; a migration also finds the user of each session there.
+    `lifetime` is the idle timeout and the cookie's lifetime, in seconds. `user_key` is required: storing a user's id
+    under that session key logs the user in. Pass False if the app has no logins, or calls `login`.
     """
 
     def __init__(
@@ -85,6 +87,7 @@ class Holdfast:
         user_key: UserKey = None, migrate: Starsessions | None = None, **options: Any,
     ) -> None:
         self._options = Options(url, **options)
+        require_user_key(user_key)
         self._client = AsyncClient(self._options)
         self._subscription = Client(self._options, lambda: sorted(self._client.labels)).subscription
         self._lifetime = _seconds(lifetime)
@@ -140,7 +143,13 @@ class Holdfast:
 
     async def revoke(self, user: object, handle: str) -> Revocation:
         """Revokes one of the user's sessions by its handle."""
-        return await self._client.run(users.revoke(_identity(user), handle))
+        name, has_hook = _identity(user), bool(self._options.invalidate_remember_tokens)
+        is_listed = (await self._client.run(remember_me.is_remembered(name, handle))) if has_hook else None
+        if is_listed:
+            await self._invalidate_tokens(user)
+        if (revocation := await self._client.run(users.revoke(name, handle))) and not is_listed:
+            await self._invalidate_tokens(user)
+        return remember_me.report(revocation, bool(revocation) and remember_me.lacks_hook(self._options))
 
     async def logout_others(self, request: HTTPConnection) -> Revocation:
         """Revokes all sessions of the request's user except the current one."""
@@ -152,9 +161,9 @@ class Holdfast:
         name, kept_id = users.user_id(_identity(user)), None
         if but is not None and await self.user(but) == name:
             kept_id = _state(but).lifecycle.id
-        if inspect.isawaitable(result := users.invalidate_remember_tokens(self._options, user)):
-            await result
-        return await self._client.run(users.revoke_all(name, kept_id))
+        await self._invalidate_tokens(user)
+        revocation = await self._client.run(users.revoke_all(name, kept_id))
+        return remember_me.report(revocation, remember_me.lacks_hook(self._options))
 
     async def count_failed_login(self, user: object, request: HTTPConnection | None = None) -> int:
         """Counts a failed login and returns the user's failures today."""
@@ -192,6 +201,10 @@ class Holdfast:
         self._subscription.close()
         await self._client.close()
 
+    async def _invalidate_tokens(self, user: object) -> None:
+        if inspect.isawaitable(result := remember_me.invalidate(self._options, user)):
+            await result
+
     def _idle_seconds(self, data: Data) -> int:
         return custom_lifetime(data) or self._lifetime
 
@@ -200,13 +213,14 @@ class SessionMiddleware:
     """Provides `request.session`. Responds with 503 in an outage and 409 to a rejected login.
 
     With `autoload=False`, only requests that call `Holdfast.load` read the session. With `persistent=False`, the
-    cookie ends with the browser session unless `Holdfast.set_lifetime` was called. The other arguments are those of
-    Starlette's own middleware. A WebSocket can read the session, but its changes are not saved.
+    cookie ends with the browser session unless `Holdfast.set_lifetime` was called. Unless `https_only` is set, the
+    cookie is `Secure` over HTTPS. The other arguments are those of Starlette's own middleware. A WebSocket can read
+    the session, but its changes are not saved.
     """
 
     def __init__(
         self, app: ASGIApp, holdfast: Holdfast, *, autoload: bool = True, persistent: bool = True,
-        session_cookie: str = "session", path: str = "/", domain: str | None = None, https_only: bool = False,
+        session_cookie: str = "session", path: str = "/", domain: str | None = None, https_only: bool | None = None,
         same_site: Literal["lax", "strict", "none"] = "lax",
     ) -> None:
         self.app = app
@@ -319,10 +333,15 @@ class SessionMiddleware:
         if status >= 500 and state.data is not None and state.lifecycle.logs_in(state.data):
             await self._discard(state)
             return False
-        if state.data is None or (state.lifecycle.is_unchanged(state.data) and not state.is_marked):
+        sends_cookie = state.is_marked or state.lifecycle.has_new_id
+        if state.data is None or (state.lifecycle.is_unchanged(state.data) and not sends_cookie):
             return False
         state.lifecycle.is_last_save = True
-        return await self._holdfast._client.run(state.lifecycle.save(state.data, even_if_unchanged=state.is_marked))
+        return await self._holdfast._client.run(state.lifecycle.save(
+            state.data, even_if_unchanged=state.is_marked, renews_cookie=self._max_age(state.data) is not None))
+
+    def _max_age(self, data: Data) -> int | None:
+        return self._holdfast._idle_seconds(data) if self._persistent else custom_lifetime(data)
 
     async def _discard(self, state: RequestState) -> None:
         await self._holdfast._client.run(state.lifecycle.discard())
@@ -336,15 +355,18 @@ class SessionMiddleware:
         if state.data is None:
             return
         lifecycle, cookies = state.lifecycle, Response()
-        max_age = self._holdfast._idle_seconds(state.data) if self._persistent else custom_lifetime(state.data)
+        max_age = self._max_age(state.data)
+        attributes = dict(self._attributes)
+        if attributes["secure"] is None:
+            attributes["secure"] = is_https(request.scope.get("scheme"), request.headers.get("x-forwarded-proto"))
         if lifecycle.deletes_cookie:
-            cookies.delete_cookie(self._cookie, **self._attributes)
+            cookies.delete_cookie(self._cookie, **attributes)
         elif lifecycle.id is not None and (lifecycle.has_new_id or (resends and max_age)):
-            cookies.set_cookie(self._cookie, lifecycle.id, max_age=max_age, **self._attributes)
+            cookies.set_cookie(self._cookie, lifecycle.id, max_age=max_age, **attributes)
         if lifecycle.deletes_remember_cookies:
             for name in lifecycle.options.remember_cookies:
                 if name in request.cookies:
-                    cookies.delete_cookie(name, **self._attributes)
+                    cookies.delete_cookie(name, **attributes)
         # The app may reuse its list of headers for other visitors.
         message["headers"] = [
             (name, value) for name, value in message.get("headers", ())
@@ -353,6 +375,8 @@ class SessionMiddleware:
         headers.add_vary_header("Cookie")
         for cookie in cookies.headers.getlist("set-cookie"):
             headers.append("set-cookie", cookie)
+        if "set-cookie" in cookies.headers:
+            make_private(headers)
 
 
 def _state(request: HTTPConnection) -> RequestState:

@@ -6,6 +6,8 @@ const OUTAGE_CODES = new Set(['NOMASTER', 'OVERLOADED', 'UNCERTAIN', 'UNREPLICAT
 /** The message starts with the error code. Express reads `status` and `headers`. */
 class HoldfastError extends Error {
   status = 500;
+  /** @type {Record<string, string>} */
+  headers = { 'Cache-Control': 'no-store' };
 
   /** @param {string} message */
   constructor(message) {
@@ -17,13 +19,24 @@ class HoldfastError extends Error {
 
 class UnavailableError extends HoldfastError {
   status = 503;
-  headers = { 'Retry-After': '2' };
+  headers = { 'Cache-Control': 'no-store', 'Retry-After': '2' };
 }
 
 class SessionBusyError extends UnavailableError {}
 
 class SessionLimitError extends HoldfastError {
   status = 409;
+}
+
+class RememberMeError extends HoldfastError {
+  /**
+   * @param {import('../index').Revocation} revocation
+   * @param {string} [advice]
+   */
+  constructor(revocation, advice = 'invalidate its token in the option onRevoke') {
+    super(`ERR the sessions were revoked, but a remember-me cookie can log their devices in again; ${advice}`);
+    this.revocation = revocation;
+  }
 }
 
 /**
@@ -83,6 +96,6 @@ function ignoring(...codes) {
 }
 
 module.exports = {
-  HoldfastError, SessionBusyError, SessionLimitError, UnavailableError, errorFor, hasCode, ignoreUnstorable, ignoring,
-  isUnknownOption,
+  HoldfastError, RememberMeError, SessionBusyError, SessionLimitError, UnavailableError, errorFor, hasCode,
+  ignoreUnstorable, ignoring, isUnknownOption,
 };

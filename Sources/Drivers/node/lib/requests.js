@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
+const { guardCookie, makePrivate } = require('./cookies');
 const { dataKeys } = require('./data');
 const { readOptions } = require('./lifecycle');
 const { Locks } = require('./locks');
@@ -100,6 +101,7 @@ class Requests {
     if (visit.isWatched || !response || response.headersSent) return;
     visit.isWatched = true;
     visit.watchPassport();
+    guardCookie(visit);
     holdOutput(response, {
       save: () => (this.#hasWork(visit) ? this.#commit(visit) : undefined),
       finish: () => this.#finish(visit),
@@ -163,8 +165,8 @@ class Requests {
       const { snapshot } = visit;
       if (snapshot?.predecessor && !this.#isDirty(visit)) await this.#lifecycle.destroy(snapshot);
       if (snapshot && this.#resendsUnverifiedCookie(visit)) {
-        const stored = await this.#client.get(snapshot.id, { ip: visit.ip, notouch: true }).catch(() => undefined);
-        snapshot.isGone = typeof stored !== 'object';
+        // A request that only reads still succeeds if this fails, but does not renew the cookie.
+        snapshot.isGone = !await this.#prepareRenewal(visit, snapshot).catch(() => false);
       }
     } finally {
       // Keeps express-session from trying again after the headers are sent.
@@ -173,15 +175,25 @@ class Requests {
     }
   }
 
+  /** @type {(visit: Visit, snapshot: Snapshot) => Promise<boolean>} Whether the session outlasts a renewed cookie. */
+  async #prepareRenewal(visit, snapshot) {
+    if (snapshot.isCutShort) await this.#lifecycle.renew(snapshot, snapshot.data);
+    return typeof await this.#client.get(snapshot.id, { ip: visit.ip, notouch: true }) === 'object';
+  }
+
   /** @param {Visit} visit */
   #finish(visit) {
     const { request, response, snapshot, hasLoggedOut, superseded, replaced } = visit;
     for (const cookie of hasLoggedOut ? this.#settings.rememberCookies : []) {
       const { name, ...options } = typeof cookie === 'string' ? { name: cookie } : cookie;
       response.clearCookie(name, options);
+      makePrivate(visit);
     }
     // A browser that kept the id which this request has superseded could store nothing for ten seconds.
-    if (superseded && !request.session) visit.deleteCookie(superseded);
+    if (superseded && !request.session) {
+      visit.deleteCookie(superseded);
+      makePrivate(visit);
+    }
     if (!snapshot || !request.session) return;
     const isUnsaved = !snapshot.isStored && (snapshot.needsData || snapshot.isRetired || snapshot.predecessor);
     // store.generate() leaves the old session live, so only a new cookie takes the browser out of it.

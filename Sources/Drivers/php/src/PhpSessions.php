@@ -16,9 +16,7 @@ use InvalidArgumentException;
 /** Stores PHP's `$_SESSION` in Holdfast. */
 final class PhpSessions extends Sessions
 {
-    private const IGNORED_START_OPTIONS = ['gc_maxlifetime', 'sid_length', 'sid_bits_per_character'];
-    /** PHP's default for `session.gc_maxlifetime`. */
-    private const STOCK_LIFETIME_SECONDS = 1440;
+    private const IGNORED_START_OPTIONS = ['sid_length', 'sid_bits_per_character'];
 
     private Handler $handler;
 
@@ -34,19 +32,16 @@ final class PhpSessions extends Sessions
             throw new InvalidArgumentException('Holdfast needs session.serialize_handler = php or php_serialize.');
         }
         $parsed = new Settings($settings);
-        $parsed->idle ??= session_get_cookie_params()['lifetime'] ?: null;
-        $lifetime = (int) ini_get('session.gc_maxlifetime');
-        $idle = $parsed->idle ?? Settings::DEFAULT_IDLE_SECONDS;
-        if (!isset($settings['idle']) && !in_array($lifetime, [self::STOCK_LIFETIME_SECONDS, $idle], true)) {
-            IgnoredOptions::ofLifetime($parsed, $idle);
-        }
         $parsed->migratePrefix ??= 'PHPREDIS_SESSION:';
         IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins', 'revoke_closed_accounts']);
         IgnoredOptions::ofStockStore($parsed, ['session.save_path' => str_contains(session_save_path(), '://')]);
         parent::__construct(Backends::open($parsed), $parsed);
-        $this->handler = new Handler($this->backend, $parsed, $parsed->userKey);
+        $this->handler = new Handler($this->backend, $parsed, $parsed->requireUserKey(), true);
         ini_set('session.use_strict_mode', '1');
-        session_set_save_handler($this->handler, true);
+        $parsed->cookieDefaults && Cookie::applyDefaults();
+        ResponseGuard::protectEnd($parsed);
+        // PHP's own shutdown function would save the session before the destructors have run.
+        session_set_save_handler($this->handler, false);
     }
 
     /**
@@ -58,8 +53,6 @@ final class PhpSessions extends Sessions
      */
     public static function start(#[\SensitiveParameter] array $settings = [], array $options = []): self
     {
-        $settings['idle'] ??= ($options['cookie_lifetime'] ?? 0) ?: null;
-        // The guard's shutdown function must save the session before PHP's own does.
         ResponseGuard::install(new Settings($settings));
         $sessions = new self($settings);
         IgnoredOptions::among($sessions->settings, $options, self::IGNORED_START_OPTIONS);
@@ -69,19 +62,13 @@ final class PhpSessions extends Sessions
     }
 
     /**
-     * Stores the user in `$_SESSION` under the `user_key` setting, and gives the session a new id.
+     * Gives the session to the user under a new id. If the setting `user_key` names a key, it stores the user there.
      *
      * @throws SessionLimitException if the login is rejected. The visitor is logged out then.
      */
     public function login(int|string $user): void
     {
-        $_SESSION[$this->settings->userKey] = $user;
-        try {
-            $this->handler->login((string) $user);
-        } catch (\Throwable $error) {
-            unset($_SESSION[$this->settings->userKey]);
-            throw $error;
-        }
+        $this->handler->login($user);
     }
 
     /** Revokes the session and deletes its cookies. Later writes to `$_SESSION` start an anonymous session. */

@@ -15,9 +15,8 @@ use InvalidArgumentException;
 /** The validated settings that README.md describes. */
 final class Settings
 {
-    public const DEFAULT_IDLE_SECONDS = 7200;
-
     public string $url = '/run/holdfast/holdfast.sock';
+    /** Null for the unnamed namespace, which the setting spells `-`. */
     public ?string $namespace = null;
     /** A Unix time in seconds. */
     public ?int $namespaceSince = null;
@@ -28,10 +27,11 @@ final class Settings
     /** In seconds. Null means that a request waits for a long time, and then continues without the lock. */
     public ?float $lockWait = null;
     public ?int $idle = null;
-    public int $absolute = 30 * 86400;
+    public ?int $absolute = null;
     public ?int $limit = null;
     public string $limitPolicy = 'evict';
     public string $bind = 'off';
+    public bool $cookieDefaults = true;
     public bool $countFailedLogins = false;
     /** @var list<string> */
     public array $rememberCookies = [];
@@ -41,7 +41,8 @@ final class Settings
     public ?Fallback $fallback = null;
     /** A Unix time in seconds. */
     public ?int $since = null;
-    public string $userKey = 'user_id';
+    /** False if the app has no logins or calls `login()`, and null if it has not said. */
+    public string|false|null $userKey = null;
     /** @var ?list<string> */
     public ?array $guestIds = null;
     public bool $revokeClosedAccounts = true;
@@ -51,6 +52,7 @@ final class Settings
     public ?Closure $logger = null;
     /** @internal Set by the framework's adapter. */
     public ?AppLabel $label = null;
+    private bool $hasNamespaceSetting;
 
     /**
      * @param array<string, mixed> $values Null selects the default. Numbers and flags may be strings.
@@ -66,12 +68,36 @@ final class Settings
                 $this->{lcfirst(str_replace('_', '', ucwords((string) $name, '_')))} = self::parse("$name", $value);
             }
         }
+        $this->hasNamespaceSetting = $this->namespace !== null;
+        $this->namespace = $this->namespace === '-' ? null : $this->namespace;
         if ($this->fallback !== null && $this->since === null) {
             throw new InvalidArgumentException('The Holdfast setting "fallback" needs "since", the switch date.');
         }
         if ($this->namespaceSince !== null && $this->namespace === null) {
-            throw new InvalidArgumentException('The Holdfast setting "namespace_since" needs "namespace".');
+            throw new InvalidArgumentException('The Holdfast setting "namespace_since" needs a name in "namespace".');
         }
+    }
+
+    /** @internal Not part of the constructor: Laravel also creates the settings in apps that use another driver. */
+    public function requireNamespace(): void
+    {
+        if (!$this->hasNamespaceSetting) {
+            throw new InvalidArgumentException(
+                'The Holdfast setting "namespace" (in Laravel, HOLDFAST_NAMESPACE) is required, so that apps cannot '
+                . 'accept each other\'s logins. Set it to a name of this app\'s own, such as "shop", or to "-" to keep '
+                . 'the sessions of one existing app that had no name.'
+            );
+        }
+    }
+
+    /** @internal Plain PHP does not report logins. Returns null if no session key names the user. */
+    public function requireUserKey(): ?string
+    {
+        return $this->userKey === false ? null : $this->userKey ?? throw new InvalidArgumentException(
+            'The Holdfast setting "user_key" is required, so that a login gets a new session id and can be revoked. '
+            . 'Set it to the key of $_SESSION that holds the user, such as "user_id", or to false if the app has no '
+            . 'logins or calls login().'
+        );
     }
 
     /** @internal The first argument of `SESSION.IN`, or null for the unnamed namespace. */
@@ -136,11 +162,12 @@ final class Settings
         );
         $choice = fn (string ...$choices): ?string => in_array($value, $choices, true) ? $value : null;
         [$parsed, $expected] = match ($name) {
-            'url', 'password', 'migrate_prefix', 'user_key', 'client_ip', 'guard'
+            'url', 'password', 'migrate_prefix', 'client_ip', 'guard'
                 => [is_string($value) ? $value : null, 'a string'],
+            'user_key' => [$value === false || is_string($value) && $value !== '' ? $value : null, 'a key or false'],
             'namespace' => [
-                is_string($value) && preg_match('/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/D', $value) ? $value : null,
-                'a string of up to 64 letters, digits, ".", "_" and "-" that starts with a letter or digit',
+                is_string($value) && preg_match('/^(-|[A-Za-z0-9][A-Za-z0-9._-]{0,63})$/D', $value) ? $value : null,
+                '"-", or a string of up to 64 letters, digits, ".", "_" and "-" that starts with a letter or digit',
             ],
             'namespace_since' => [self::fixedTime($value), 'an ISO 8601 date or time, such as 2030-01-31T04:00Z'],
             'timeout' => [
@@ -149,7 +176,7 @@ final class Settings
             ],
             'lock_wait' => [self::waitSeconds($value), 'a number of seconds from 0 to 3600'],
             'protocol' => [$integer(2, 3), '2 or 3'],
-            'lock', 'migrate', 'count_failed_logins', 'revoke_closed_accounts'
+            'lock', 'migrate', 'count_failed_logins', 'revoke_closed_accounts', 'cookie_defaults'
                 => [filter_var($value, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE), 'true or false'],
             'idle', 'absolute' => [$integer(1, PHP_INT_MAX), 'a positive whole number of seconds'],
             'limit' => [$integer(1, 10000), 'a whole number from 1 to 10000'],

@@ -37,7 +37,7 @@ class SessionStore(SessionBase):
         data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY, auth.SESSION_KEY)
         self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store(),
                                 lambda: django_settings.labels()[0])
-        if not self._state.options.namespace or self._state.options.namespace_since:
+        if not self._state.options.has_name or self._state.options.namespace_since:
             self._state.revocation_labels = django_settings.labels
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
@@ -50,6 +50,8 @@ class SessionStore(SessionBase):
         self._request: HttpRequest | None = None
         self._caller = caller = django_caller.current()
         self._state.is_lookup = caller is None or bool(session_key and not caller.has_sent(session_key))
+        # Also covers a request's other stores, and a session that is read after `release`.
+        self._state.expects_lock = caller is not None and self._state.options.lock
         if caller is None or self._state.is_lookup:
             self._state.trusts_lookups = django_caller.knows_all_visitors()
             self._state.viewer = self._viewer
@@ -118,7 +120,8 @@ class SessionStore(SessionBase):
 
     def save(self, must_create: bool = False) -> None:
         data = self._get_session(no_load=must_create)
-        if not must_create and not self._run(self._state.save(data, even_if_unchanged=True)):
+        renews = not self.get_expire_at_browser_close()
+        if not must_create and not self._run(self._state.save(data, even_if_unchanged=True, renews_cookie=renews)):
             raise UpdateError
         if must_create or self.session_key is None:
             self._run(self._state.create(data))

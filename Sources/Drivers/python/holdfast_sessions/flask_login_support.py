@@ -2,6 +2,7 @@
 """Keeps Flask-Login's state consistent with the session. Everything here does nothing if the app does not use it."""
 from __future__ import annotations
 
+import importlib.util
 from collections.abc import Callable
 from typing import Any
 
@@ -14,6 +15,14 @@ USER_KEY = "_user_id"
 _REMEMBER_KEY = "_remember"
 # Tells Flask-Security to "set" or "clear" its CSRF cookie in this response.
 _CSRF_KEY = "fs_cc"
+
+
+def is_installed() -> bool:
+    return importlib.util.find_spec("flask_login") is not None
+
+
+def is_used(app: flask.Flask) -> bool:
+    return getattr(app, "login_manager", None) is not None
 
 
 def connect(app: flask.Flask, on_login: Callable[[], None], on_logout: Callable[[], None]) -> None:
@@ -61,9 +70,13 @@ def delete_cookie(response: flask.Response) -> None:
             _manager()._clear_cookie(response)
 
 
-def is_remembered(data: Data) -> bool:
-    """Returns whether the visitor has a remember-me cookie or is about to get one."""
-    return data.get(_REMEMBER_KEY) == "set" or _has_remember_cookie()
+def sets_remember_cookie(data: Data) -> bool:
+    return data.get(_REMEMBER_KEY) == "set" or _remembers_everyone(flask.current_app)
+
+
+def is_unremembered(app: flask.Flask, request: flask.Request) -> bool:
+    """Returns whether the visitor has no remember-me cookie, and gets one only from `login_user(remember=True)`."""
+    return is_used(app) and not _remembers_everyone(app) and cookie_name() not in request.cookies
 
 
 def drop_unverified_user(data: Data) -> None:
@@ -91,6 +104,11 @@ def renew_token(user: Any, data: Data) -> None:
 
 def cookie_name() -> str:
     return str(flask.current_app.config.get("REMEMBER_COOKIE_NAME", "remember_token"))
+
+
+def _remembers_everyone(app: flask.Flask) -> bool:
+    # This setting also gives the cookie to users who did not ask for it.
+    return bool(app.config.get("REMEMBER_COOKIE_REFRESH_EACH_REQUEST"))
 
 
 def _manager() -> Any:

@@ -30,7 +30,8 @@ class Configuration:
     data_format: DataFormat
     previous: PreviousStore | None
     label: Callable[[], str]
-    has_warned_about_remember_me: bool = False
+    has_user_key: bool
+    has_set_remember_cookie: bool = False
 
 
 class RequestState:

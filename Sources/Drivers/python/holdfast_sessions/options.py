@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
-from typing import Any
+from typing import Any, Literal
 
 from . import namespaces
 from .errors import ConfigurationError, logger
@@ -16,6 +16,9 @@ from .errors import ConfigurationError, logger
 DEFAULT_SOCKET = "/run/holdfast/holdfast.sock"
 # How long the daemon remembers logouts and adopted ids.
 _FALLBACK_PERIOD = timedelta(days=30)
+_DEFAULT_ABSOLUTE_SECONDS = 30 * 86_400
+# The longest lifetime that the daemon accepts.
+_LIFETIME_SECONDS_MAX = 3650 * 86_400
 _EARLIEST_TIME_ZONE = timezone(timedelta(hours=14))
 
 # The name of each option in Django's settings and Flask's config.
@@ -49,12 +52,12 @@ class Options:
     timeout: float = 25
     protocol: int = 2
     lock: bool = False
-    days: float = 30
+    days: float | None = None
     limit: int | None = None
     limit_policy: str = "evict"
     bind: str | None = None
     remember_cookies: Sequence[str] = ()
-    invalidate_remember_tokens: Callable[[Any], object] | None = None
+    invalidate_remember_tokens: Callable[[Any], object] | Literal[False] | None = None
     fallback: Callable[[str], Any] | None = None
     fallback_since: date | str | None = None
     namespace: str | None = None
@@ -68,7 +71,7 @@ class Options:
         _require("timeout", _is_positive(self.timeout), "a positive number of seconds")
         _require("protocol", self.protocol in (2, 3), "2 or 3")
         _require("lock_wait", is_wait(self.lock_wait), "a number of seconds from 0 to 3600")
-        _require("days", _is_positive(self.days), "a positive number of days")
+        _require("days", self.days is None or _is_positive(self.days), "a positive number of days")
         is_limit = self.limit is None or (type(self.limit) is int and 1 <= self.limit <= 10_000)
         _require("limit", is_limit, "None or an integer from 1 to 10000")
         _require("limit_policy", self.limit_policy in ("evict", "reject"), '"evict" or "reject"')
@@ -78,18 +81,21 @@ class Options:
         _require("remember_cookies", is_list, "a list of cookie names")
         _require("guest_ids", self.guest_ids is None or isinstance(self.guest_ids, (list, tuple)), "a list of user ids")
         hook = self.invalidate_remember_tokens
-        _require("invalidate_remember_tokens", hook is None or callable(hook), "a function")
+        _require("invalidate_remember_tokens", hook is None or hook is False or callable(hook), "a function or False")
         _require("fallback", self.fallback is None or callable(self.fallback), "a function")
         if self.fallback is not None:
             # With a later date, the fallback would outlast the daemon's record of logouts.
             since = _moment(self.fallback_since)
             _require("fallback_since", since is not None and since <= datetime.now(timezone.utc),
                      'the date of the switch to Holdfast, as "YYYY-MM-DD", and not in the future')
-        if self.namespace not in (None, ""):
+        _require("namespace", self.namespace not in (None, ""),
+                 'set to a name of this app\'s own, such as "shop", or to "-" to keep the sessions of one existing '
+                 "app that had no name")
+        if self.has_name:
             _require("namespace", isinstance(self.namespace, str) and bool(namespaces.NAME.fullmatch(self.namespace)),
                      "up to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit")
         if self.namespace_since not in (None, ""):
-            _require("namespace_since", bool(self.namespace), "set together with namespace")
+            _require("namespace_since", self.has_name, 'set together with a namespace other than "-"')
             _require("namespace_since", namespaces.unix_seconds(self.namespace_since) is not None,
                      'a date, a datetime or ISO 8601 text, such as "2030-01-31T12:00:00Z"')
 
@@ -103,20 +109,27 @@ class Options:
         return cls(**{option: value for option, value in values.items() if value is not None})
 
     @property
+    def has_name(self) -> bool:
+        return self.namespace != namespaces.UNNAMED
+
+    @property
     def selector(self) -> str | None:
         """The first argument of SESSION.IN, or None for the unnamed namespace."""
         since = namespaces.unix_seconds(self.namespace_since)
-        return (self.namespace or None) if since is None else f"{self.namespace}@{since}"
+        if not self.has_name:
+            return None
+        return self.namespace if since is None else f"{self.namespace}@{since}"
 
     @property
     def is_unnamed(self) -> bool:
         """Whether commands currently reach the unnamed namespace, which other apps may share."""
         since = namespaces.unix_seconds(self.namespace_since) or 0
-        return not self.namespace or datetime.now(timezone.utc).timestamp() < since
+        return not self.has_name or datetime.now(timezone.utc).timestamp() < since
 
-    @property
-    def absolute_seconds(self) -> int:
-        return max(1, int(self.days * 86_400))
+    def absolute_seconds(self, idle_seconds: int) -> int:
+        """The default never ends a session before its idle timeout, which is also its cookie's lifetime."""
+        seconds = max(_DEFAULT_ABSOLUTE_SECONDS, idle_seconds) if self.days is None else int(self.days * 86_400)
+        return max(1, min(seconds, _LIFETIME_SECONDS_MAX))
 
     @property
     def active_fallback(self) -> Callable[[str], Any] | None:

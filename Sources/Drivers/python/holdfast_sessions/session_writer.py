@@ -11,6 +11,7 @@ import redis
 
 from .data import Data
 from .errors import SessionBusyError, SessionConflictError, SessionLimitError, error_code, logger
+from .lock import SessionLock
 from .operation import SESSION_ID, Operation, fields, send, text
 from .session_reader import UNKNOWN_CODES, SessionReader
 
@@ -38,37 +39,55 @@ class SessionWriter(SessionReader):
         """Revokes any session by its id. Returns whether it existed."""
         if self._has_former_data and self.user and session_id == self.id:
             raise SessionBusyError(_MOVED)
+        unconfirmed = None
         if not (self._is_loaded and session_id == self.id):
-            if self._previous and SESSION_ID.fullmatch(session_id):
-                yield from self._previous.discard(session_id)
+            try:
+                if self._previous and SESSION_ID.fullmatch(session_id):
+                    yield from self._previous.discard(session_id)
+            except redis.ResponseError as error:
+                if error_code(error) != "UNREPLICATED":
+                    raise
+                # The logout fails, but still ends a session that has been adopted.
+                unconfirmed = error
             # The daemon refuses to adopt an id twice, which also covers stores that cannot delete.
             session_id = yield from self._adopt(session_id)
         if not SESSION_ID.fullmatch(session_id):
             return False
-        return bool(fields((yield from send("SESSION.DESTROY", session_id)))[0])
+        existed = bool(fields((yield from send("SESSION.DESTROY", session_id)))[0])
+        if unconfirmed:
+            raise unconfirmed
+        return existed
+
+    def update_device(self) -> Operation[None]:
+        """Stores the visitor's details again."""
+        if self.id is not None:
+            yield from send("SESSION.TOUCH", self.id, *self._device_arguments)
 
     def _create(self, session_id: str, data: Data, user: str | None, arguments: list[Any]) -> Operation[None]:
         encoded = self._format.dumps(data)
         owner = ["USER", user] if user else []
         # The id is fresh, so IDTAKEN means that the reply to the first attempt was lost.
         yield from self._admit("SESSION.CREATE", encoded, "ID", session_id, *owner, *arguments, ignore=("IDTAKEN",))
-        self.id, self._version, self.user = session_id, 1, user
+        self.id, self._version, self.user, self._ttl_seconds = session_id, 1, user, None
         self.is_detached, self._was_superseded, self._is_loaded = False, False, True
         self._is_provisional, self._has_former_data, self._starts_over = True, False, False
         self._note_stored(data, encoded)
 
-    def _update(self, data: Data, encoded: bytes) -> Operation[bool]:
-        former_idle = self._idle_seconds(self._format.loads(self._base))
+    def _update(self, data: Data, encoded: bytes, renews_cookie: bool) -> Operation[bool]:
         for attempt in range(MERGES_MAX):
+            # The lifetime comes first, because a request that is repeated after a failure may find its data unchanged.
+            if lifetime := self._lifetime_changes(data, renews_cookie and not self.is_lookup):
+                yield from send("SESSION.TOUCH", self.id, *lifetime, *self.visitor.ip_arguments)
+                self._ttl_seconds = None
             # The daemon's merge reports no overwrite, so a change is first compared with the stored data.
             merges = encoded == self._base or (attempt > 0 and not self.expects_lock)
-            is_last = self.is_last_save and self._idle_seconds(data) == former_idle
-            write: Callable[..., Operation[Any]] = self.lock.write_and_release if self.lock and is_last else send
+            write: Callable[..., Operation[Any]] = (
+                self.lock.write_and_release if self.lock and self.is_last_save else send)
             try:
                 version = yield from write("SESSION.SET", self.id, encoded, "VERSION", self._version,
-                                           *(("MERGE", self._base) if merges else ()), ignore=("UNREPLICATED",))
+                                           *(("MERGE", self._base) if merges else ()))
                 # After a merge, the version stays, because the new one has keys that `data` lacks.
-                self._version = self._version if merges else version or self._version
+                self._version = self._version if merges else version
                 break
             except redis.ResponseError as error:
                 if error_code(error) in UNKNOWN_CODES:
@@ -84,9 +103,6 @@ class SessionWriter(SessionReader):
         else:
             raise SessionConflictError(_CONFLICT)
         self._note_stored(data, encoded)
-        if (idle := self._idle_seconds(data)) != former_idle:
-            yield from send("SESSION.TOUCH", self.id, "IDLE", idle, *self.visitor.ip_arguments,
-                            ignore=("UNREPLICATED",))
         return True
 
     def _rebase(self, data: Data) -> Operation[bool]:
@@ -98,9 +114,12 @@ class SessionWriter(SessionReader):
         if (stored := self._format.decode(found[0])) is None:
             raise SessionConflictError("The session was not saved because another client has stored unreadable data.")
         base = self._format.loads(self._base)
-        if self._format.overwrites(data, base, stored):
-            if self.expects_lock and not (self.lock and (yield from self.lock.is_held(self.id))):
+        # Two increments give equal values. So does a retry after a lost reply, which cannot be told from them.
+        if self.expects_lock and self._format.overlaps(data, base, stored):
+            lock = SessionLock.enclosing(self.id) or self.lock
+            if not (lock and (yield from lock.is_held())):
                 raise SessionBusyError(_BUSY)
+        if self._format.overwrites(data, base, stored):
             _warn_about_conflict()
         self._format.rebase(data, base, stored)
         self._note_read(found, stored)

@@ -62,7 +62,7 @@ final class DaemonBackend implements Backend
     public function set(#[\SensitiveParameter] string $id, string $data, ?int $version, ?string &$token = null): ?int
     {
         $command = ['SESSION.SET', $id, $data, ...($version === null ? [] : ['VERSION', $version])];
-        $expected = ['NOSESSION', 'UNREPLICATED'];
+        $expected = ['NOSESSION'];
         $reply = $token ? $this->tryCall([...$command, 'TOKEN', $token, 'UNLOCK'], [...$expected, 'LOCKLOST']) : null;
         if (is_int($reply)) {
             $token = null;
@@ -70,10 +70,7 @@ final class DaemonBackend implements Backend
             // A request that has lost its lock relies on the version.
             $reply = $this->connection->call($command, $expected);
         }
-        if ($reply instanceof HoldfastException) {
-            return $reply->errorCode() === 'UNREPLICATED' ? ($version ?? 0) + 1 : null;
-        }
-        return $reply;
+        return $reply instanceof HoldfastException ? null : $reply;
     }
 
     public function regenerate(
@@ -86,9 +83,10 @@ final class DaemonBackend implements Backend
         return is_array($reply) && $reply[0] === $newId;
     }
 
-    public function setIdleTimeout(#[\SensitiveParameter] string $id, int $seconds, ?string $ip): void
+    public function setTimeouts(#[\SensitiveParameter] string $id, int $idle, ?int $absolute, ?string $ip): void
     {
-        $this->connection->call(['SESSION.TOUCH', $id, 'IDLE', $seconds, ...self::address($ip)], ['UNREPLICATED']);
+        $deadline = $absolute === null ? [] : ['ABSOLUTE', $absolute];
+        $this->connection->call(['SESSION.TOUCH', $id, 'IDLE', $idle, ...$deadline, ...self::address($ip)]);
     }
 
     public function destroy(#[\SensitiveParameter] string $id): void
@@ -243,7 +241,7 @@ final class DaemonBackend implements Backend
     /** @param list<mixed> $reply */
     private static function record(array $reply): Record
     {
-        return new Record($reply[0], $reply[1], $reply[2], isset($reply[5]));
+        return new Record($reply[0], $reply[1], $reply[2], isset($reply[5]), intdiv($reply[3], 1000));
     }
 
     /** The error has no age if an earlier release replaced the id. */

@@ -8,7 +8,9 @@ namespace Holdfast\Symfony;
 
 use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
+use Holdfast\Backend\Backends;
 use Holdfast\IgnoredOptions;
+use Holdfast\Lifetime;
 use Holdfast\PhpSerializer;
 use Holdfast\Session;
 use Holdfast\Settings;
@@ -39,7 +41,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
     /** @param array<string, mixed> $options The options of `framework.session`. */
     public function __construct(
         private Backend $backend,
-        private Settings $settings,
+        public Settings $settings,
         private RequestStack $requests,
         private array $options,
         private string $metadataKey,
@@ -61,7 +63,6 @@ final class StorageFactory implements SessionStorageFactoryInterface
         bool $hasHandler = false,
     ): Settings {
         $settings = new Settings($values);
-        $settings->idle ??= (int) (($options['cookie_lifetime'] ?? 0) ?: $options['gc_maxlifetime'] ?? 0) ?: null;
         $settings->migratePrefix ??= 'sf_s';
         $settings->logger ??= $logger === null ? null : static fn (string $message) => $logger->error($message);
         $cookie = $options['name'] ?? session_name();
@@ -71,6 +72,17 @@ final class StorageFactory implements SessionStorageFactoryInterface
         IgnoredOptions::among($settings, $options, ['sid_length', 'sid_bits_per_character']);
         IgnoredOptions::ofStockStore($settings, ['handler_id' => $hasHandler]);
         return $settings;
+    }
+
+    /** @internal The bundle's listener needs the backend before Symfony can log an exception. */
+    public static function backend(#[\SensitiveParameter] Settings $settings): Backend
+    {
+        try {
+            return Backends::open($settings);
+        } catch (InvalidArgumentException $error) {
+            $settings->log($error->getMessage());
+            throw $error;
+        }
     }
 
     public function createStorage(?Request $request): Storage
@@ -116,7 +128,9 @@ final class StorageFactory implements SessionStorageFactoryInterface
 
     private function newSession(): Session
     {
-        $session = new Session($this->backend, $this->settings, new SymfonyFormat(), $this->visitor());
+        $format = new SymfonyFormat($this->metadataKey);
+        $session = new Session($this->backend, $this->settings, $format, $this->visitor());
+        $session->useLifetime(Lifetime::ofPhp($this->settings, $this->options));
         $session->isLookup = !$session->visitor->isRequest;
         $session->ignoresBinding = $session->isLookup && !$this->isServing;
         $choice = $this->requests->getMainRequest()?->attributes->get(self::LOCK_ATTRIBUTE);

@@ -6,7 +6,7 @@ module Holdfast
     # The SESSION.* commands, over a connection or the in-memory backend.
     class Client
       # These replies are part of normal operation, so they are not logged.
-      EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT UNREPLICATED].freeze
+      EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT].freeze
       DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
       HANDLE_INDEX = 11
       UNUSED_ID = '0' * 32
@@ -16,7 +16,7 @@ module Holdfast
       SUPERSEDED_MILLISECONDS = 10_000
 
       # `id` is set if the session was regenerated within a grace period.
-      Stored = Struct.new(:data, :version, :user, :id, :handle)
+      Stored = Struct.new(:data, :version, :user, :ttl, :id, :handle)
 
       attr_reader :settings, :backend
 
@@ -82,13 +82,11 @@ module Holdfast
         ignoring('NOSESSION') { create(data, **options, ifnotrevoked: true) ? :created : :taken } || :revoked
       end
 
-      # Returns the new version, true if that is unknown, or false if the session is gone.
-      def set(id, data, **options)
-        ignoring('NOSESSION') { ignoring('UNREPLICATED') { call('SESSION.SET', id, data, **options) } || true } || false
-      end
+      # Returns the new version, or false if the session is gone.
+      def set(id, data, **options) = ignoring('NOSESSION') { call('SESSION.SET', id, data, **options) } || false
 
       def touch(id, **options)
-        ignoring('UNREPLICATED', 'NOSESSION', 'BINDMISMATCH') { call('SESSION.TOUCH', id, **options) }
+        ignoring('NOSESSION', 'BINDMISMATCH') { call('SESSION.TOUCH', id, **options) }
       end
 
       # Returns :moved, :conflict or :gone.
@@ -166,7 +164,7 @@ module Holdfast
 
       private
 
-      def stored(reply) = Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), reply[4], reply[HANDLE_INDEX])
+      def stored(reply) = Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), *reply.values_at(3, 4, HANDLE_INDEX))
 
       def labeled_selector = [settings.selector, *(settings.known_label if settings.namespace.adopts?)].join(',')
 

@@ -10,6 +10,8 @@ module Holdfast
 
       # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
       attr_reader :id, :user, :text, :data
+      # The milliseconds that the read left the session, or nil once its lifetimes have been set.
+      attr_accessor :ttl
 
       # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
       def initialize(client, id)
@@ -160,8 +162,11 @@ module Holdfast
       def lacks_lock? = @forbids_overwrites && !@lock
 
       def check_overwrite(text, stored)
-        return unless Payload.overwrites?(text, @text, stored.data)
+        collisions = Payload.collisions(text, @text, stored.data)
+        return if collisions.empty?
+        # Equal values count too: two increments of a counter store the same number.
         raise SessionBusyError, 'LOCKBUSY another request changed the same session key meanwhile' if lacks_lock?
+        return if collisions.all? { |mine, theirs| mine == theirs }
 
         @client.settings.warn_once('two requests had a conflict over one session key, and the earlier change was ' \
                                    'overwritten; set the option lock, and lock wherever the session changes')
@@ -176,6 +181,7 @@ module Holdfast
         @id = @original_id = stored.id || cookie_id
         @version = stored.version
         @user = stored.user
+        @ttl = stored.ttl
         @state = :stored
         remember(JSON.generate(data.compact))
       end

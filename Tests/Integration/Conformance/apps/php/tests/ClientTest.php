@@ -9,6 +9,7 @@ use Holdfast\Backend\Backend;
 use Holdfast\Backend\MemoryState;
 use Holdfast\Exception\ConnectionException;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Native\NativeFormat;
 use Holdfast\Session;
@@ -152,7 +153,9 @@ runTests([
     'the entry file loads through a symbolic link, without Composer or extensions' => function (): void {
         $link = getenv('APP_GATES') . '/link.php';
         symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/HoldfastSessionHandler.php', $link);
-        $code = 'require $argv[1]; echo (new HoldfastSessionHandler($argv[2]))->logOutEverywhere("nobody");';
+        $code = 'require $argv[1];'
+            . '$handler = new HoldfastSessionHandler($argv[2], namespace: "-", userKey: false);'
+            . 'echo $handler->logOutEverywhere("nobody");';
         $command = [PHP_BINARY, '-n', '-r', $code, $link, getenv('APP_URL')];
         same('0', shell_exec(implode(' ', array_map('escapeshellarg', $command))));
     },
@@ -258,5 +261,45 @@ runTests([
         command('SESSION.SET', $id, 'a|i:2;b|i:1;c|i:1;');
         $slow->save($id, 'a|i:1;b|i:3;d|O:8:"stdClass":0:{}');
         same('a|i:2;b|i:3;d|O:8:"stdClass":0:{}', command('SESSION.GET', $id)[0]);
+    },
+    'a change that no replica confirms is an outage' => function (): void {
+        $changes = [
+            'SESSION.SET' => fn (Session $session) => $session->save($session->id(), 'a|i:2;'),
+            'SESSION.TOUCH' => fn (Session $session) => $session->expireAfter(60),
+            'SESSION.REGENERATE' => fn (Session $session) => $session->rotate(newName()),
+        ];
+        foreach ($changes as $name => $change) {
+            foreach ([true, false] as $locks) {
+                withServer(unconfirmed($name), function (string $path) use ($change, $locks): void {
+                    $session = newSession(['url' => $path, 'lock' => $locks]);
+                    $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]);
+                    thrown(UnavailableException::class, fn () => $change($session));
+                    same(false, isLocked($id));
+                });
+            }
+        }
+    },
+    'of two equal changes, the one without the lock fails' => function (): void {
+        // The other request's data, and this one's.
+        foreach ([['n|i:2;', 'n|i:2;'], ['n|i:2;b|i:1;', 'n|i:2;'], ['b|i:1;', 'c|i:1;']] as [$theirs, $mine]) {
+            foreach (['lost', 'skipped'] as $lock) {
+                $backend = backend();
+                $slow = new Session($backend, new Settings(), new NativeFormat(null), new Visitor());
+                $slow->lock->choose($lock === 'lost');
+                $slow->load($id = command('SESSION.CREATE', 'n|i:1;')[0]);
+                (fn () => $this->connection->close())->call($backend);
+                ($quick = newSession())->load($id);
+                $quick->save($id, $theirs);
+                thrown(SessionBusyException::class, fn () => $slow->save($id, $mine));
+                same($theirs, command('SESSION.GET', $id)[0]);
+            }
+        }
+    },
+    "a lost reply to a new session's save is not a conflict" => function (): void {
+        withServer(losingReplyTo('SESSION.SET'), function (string $path): void {
+            ($session = newSession(['url' => $path]))->login(newName(), $id = newName());
+            $session->save($id, 'a|i:1;');
+            same('a|i:1;', command('SESSION.GET', $id)[0]);
+        });
     },
 ]);

@@ -251,10 +251,14 @@ runTests([
         $response = ($worker = worker())(null, fn ($session) => [$session->put('a', 1), throw new Exception()]);
         same([500, 1], [$response->status, $worker($response->id, fn ($session) => $session->get('a'))->result]);
     },
-    'a revocation warns about further remember-me cookies without a hook' => function (): void {
+    'without a hook for further remember-me cookies, only a revocation by the app fails' => function (): void {
         $log = new ArrayObject();
         $worker = worker(['holdfast.remember_cookies' => ['extra'], 'holdfast.logger' => [$log, 'append']]);
-        $worker(null, fn () => app(Sessions::class)->logoutEverywhere(newName()));
+        foreach (['logoutEverywhere' => 500, 'revokeAutomatically' => 200] as $method => $status) {
+            $id = logIn($worker, $user = newName());
+            $response = $worker(null, fn () => app(Sessions::class)->$method($user));
+            same([$status, null], [$response->status, command('SESSION.GET', $id)]);
+        }
         same(1, count(preg_grep('/on_revoke/', (array) $log)));
     },
     'a lookup does not extend a session' => function (): void {
@@ -359,5 +363,75 @@ runTests([
         logIn($worker = worker(['holdfast.limit' => 1, 'holdfast.limit_policy' => 'reject']), $user = newName());
         same(409, $worker(null, fn () => [request()->headers->set('Accept', 'application/json'),
             Auth::loginUsingId($user)])->status);
+    },
+    'the driver needs a namespace, but an app with another driver does not' => function (): void {
+        worker(['holdfast.namespace' => null]);
+        same(true, str_contains(thrown(InvalidArgumentException::class, fn () => session()->driver()), 'NAMESPACE'));
+        $worker = worker(['holdfast.namespace' => null, 'session.driver' => 'array']);
+        same(200, $worker(null, fn () => [Auth::loginUsingId(newName()), Auth::logout()])->status);
+    },
+    'a save that no replica confirms gives 503 and keeps the cookie' => function (): void {
+        $id = logIn(worker(), newName());
+        withServer(unconfirmed('SESSION.SET'), function (string $path) use ($id): void {
+            $response = worker(['holdfast.url' => $path])($id, fn ($session) => $session->put('a', 1));
+            same([503, $id], [$response->status, $response->id ?? $id]);
+        });
+    },
+    'without the lock, an equal increment fails, but expiring flash data does not' => function (): void {
+        $skip = fn ($app) => $app['events']->listen(
+            Illuminate\Routing\Events\RouteMatched::class,
+            fn ($event) => $event->route->middleware('session.lock:off')
+        );
+        foreach ([503 => fn ($session) => $session->increment('n'), 200 => fn () => null] as $status => $change) {
+            $id = ($worker = worker([], $skip))(null, fn ($session) => $session->flash('notice', 'saved'))->id;
+            same($status, $worker($id, function ($session) use ($id, $change): void {
+                $other = new Illuminate\Session\Store('other', clone $session->getHandler(), $id);
+                $other->getHandler()->id = null;
+                $other->start();
+                array_map($change, [$other, $session]);
+                $other->save();
+            })->status);
+        }
+    },
+    'the cookie has safe attributes unless the app chose others' => function (): void {
+        $cases = [
+            [[], 'https', [true, true, 'lax']],
+            [[], 'http', [false, true, 'lax']],
+            [['session.secure' => false, 'session.same_site' => 'strict'], 'https', [false, true, 'strict']],
+            [['holdfast.cookie_defaults' => false], 'https', [false, true, null]],
+        ];
+        foreach ($cases as [$config, $protocol, $expected]) {
+            $cookie = worker($config)(null, fn () => request()->headers->set('X-Forwarded-Proto', $protocol))
+                ->cookies['laravel_session'];
+            same($expected, [$cookie->isSecure(), $cookie->isHttpOnly(), $cookie->getSameSite()]);
+        }
+    },
+    'middleware cannot make a cookie or an outage public' => function (): void {
+        $publish = fn (Container $app) => $app[Kernel::class]
+            ->pushMiddleware(fn ($request, Closure $next) => $next($request)->setSharedMaxAge(60));
+        foreach ([200 => getenv('APP_URL'), 503 => getenv('APP_GATES') . '/missing'] as $status => $url) {
+            $response = worker(['holdfast.url' => $url], $publish)(newName(), fn () => null);
+            same([$status, 1], [$response->status, preg_match('/^(no-cache, )?private$/', $response->cacheControl)]);
+        }
+    },
+    'a session lasts as long as its sliding cookie, unless the app has set an absolute lifetime' => function (): void {
+        foreach ([[null, [399.0 * 24, 400.0]], [3600, [1.0, 0.0]]] as [$absolute, $expected]) {
+            $worker = worker(SECOND_GUARD + ['session.lifetime' => 399 * 1440, 'holdfast.absolute' => $absolute]);
+            $id = $worker(logIn($worker, $user = newName()), fn () => Auth::guard('admin')->loginUsingId($user))->id;
+            same($expected[0], timeLeft($id)[0]);
+            foreach ([$id, current(unserialize(command('SESSION.GET', $id)[0])[LinkedLogins::KEY])] as $aged) {
+                command('SESSION.TOUCH', $aged, 'ABSOLUTE', 3600);
+                $worker($id, fn () => null);
+                same($expected, timeLeft($aged));
+            }
+            same([1, null], [command('SESSION.LOGOUTALL', $user)[0], command('SESSION.GET', $id)]);
+        }
+    },
+    'a new lifetime applies to existing sessions' => function (): void {
+        $id = logIn(worker(), newName());
+        foreach ([8.0, 1.0] as $hours) {
+            worker(['session.lifetime' => 60 * $hours])($id, fn () => null);
+            same($hours, timeLeft($id)[0]);
+        }
     },
 ]);

@@ -21,6 +21,23 @@ function page(?string $id, string $code, bool $isFormer = false): object
     return (object) ['status' => $status, 'body' => $body, 'id' => array_pop($ids[1]), 'cookies' => $cookies];
 }
 
+/** Runs code that sets up the driver with `$settings`, and returns the response's header lines and body. */
+function bare(string $code, string ...$headers): string
+{
+    $body = file_get_contents(URL . '/?bare', false, stream_context_create(['http' => [
+        'method' => 'POST', 'content' => "use Holdfast\\PhpSessions; $code", 'ignore_errors' => true,
+        'header' => ['Content-Type: text/plain', ...$headers],
+    ]]));
+    return implode("\n", $http_response_header) . "\n\n$body";
+}
+
+/** Returns the first group of the pattern's last match in a line of the response. */
+function found(string $pattern, string $response): ?string
+{
+    preg_match_all("~$pattern~m", $response, $matches);
+    return array_pop($matches[1]);
+}
+
 function loggedIn(string $user): string
 {
     return page(null, "\$sessions->login('$user');")->id;
@@ -227,7 +244,8 @@ runTests([
         same('{"state":2}', page(page($old, '$_SESSION["state"] = 2;')->id, 'echo json_encode($_SESSION);')->body);
     },
     'a lock is renewed, also by a worker' => function (): void {
-        $code = 'require $argv[1]; session_id($argv[2]); Holdfast\PhpSessions::start(["url" => $argv[3]]);';
+        $code = 'require $argv[1]; session_id($argv[2]);'
+            . 'Holdfast\PhpSessions::start(REQUIRED + ["url" => $argv[3]]);';
         $command = [PHP_BINARY, '-r', $code, __DIR__ . '/support.php', loggedIn(newName())];
         $run = fn (string $path) => exec(implode(' ', array_map('escapeshellarg', [...$command, $path])));
         same([true], renewalsOf($run));
@@ -235,7 +253,8 @@ runTests([
     'a fallback keeps the cookie, also if it fails' => function (): void {
         $start = fn (string $id, string $hook) => page(null, "session_abort(); header_remove(); session_id('$id');"
             . "\$store = fallback(['$id' => 'a|i:1;'], $hook);"
-            . 'Holdfast\PhpSessions::start(["url" => getenv("APP_URL"), "fallback" => $store, "since" => time()]);'
+            . 'Holdfast\PhpSessions::start(REQUIRED + ["url" => getenv("APP_URL"),'
+            . '"fallback" => $store, "since" => time()]);'
             . 'echo $_SESSION["a"];');
         $response = $start($id = newName(), 'fn () => throw new Exception(header("Set-Cookie: asked=1") ?? "")');
         same([500, 'Set-Cookie: asked=1'], [$response->status, $response->cookies]);
@@ -245,5 +264,133 @@ runTests([
     'an id is no longer than those of PHP' => fn () => same(32, strlen(loggedIn(newName()))),
     'an exception of the app is not an outage' => function (): void {
         same(500, page(null, 'throw new RedisException("NOMASTER");')->status);
+    },
+    'the cookie has safe attributes unless the app chose others' => function (): void {
+        [$start, $https] = ['PhpSessions::start($settings', 'X-Forwarded-Proto: HTTPS, http'];
+        $cases = [
+            ["$start);", 'X-Forwarded-Proto: http', '; HttpOnly; SameSite=Lax'],
+            ["$start);", $https, '; secure; HttpOnly; SameSite=Lax'],
+            ["\$_SERVER['HTTPS'] = 'on'; $start);", 'Accept: */*', '; secure; HttpOnly; SameSite=Lax'],
+            ["$start, ['cookie_secure' => 0, 'cookie_httponly' => 0]);", $https, '; SameSite=Lax'],
+            ["ini_set('session.cookie_samesite', 'Strict'); $start);", $https, '; secure; HttpOnly; SameSite=Strict'],
+            ["$start + ['cookie_defaults' => false]);", $https, ''],
+        ];
+        foreach ($cases as [$code, $header, $attributes]) {
+            same([$code, $attributes], [$code, found('path=/(.*)', bare("$code \$_SESSION['a'] = 1;", $header))]);
+        }
+    },
+    'a public page is private while it has a session cookie' => function (): void {
+        $public = 'header("Cache-Control: public, max-age=5, s-maxage=60"); echo "page";';
+        foreach (['PhpSessions::start($settings);', 'new PhpSessions($settings); session_start();'] as $start) {
+            foreach (['', 'session_write_close();', 'session_write_close(); while (@ob_end_clean());'] as $close) {
+                $response = bare($code = "$start \$_SESSION['a'] = 1; $close $public");
+                same('max-age=5, private', found('^Cache-Control: (.*)', $response));
+                $response = bare($code, 'Cookie: ' . found('(PHPSESSID=\w+)', $response));
+                same('public, max-age=5, s-maxage=60', found('^Cache-Control: (.*)', $response));
+            }
+        }
+    },
+    'a redirect without a body is private too' => function (): void {
+        $code = 'new PhpSessions($settings); session_start(); $_SESSION["a"] = 1; session_write_close();';
+        $response = bare($code . 'header("Cache-Control: public"); http_response_code(303);');
+        same('private', found('^Cache-Control: (.*)', $response));
+    },
+    "start() keeps the app's header callback" => function (): void {
+        $code = 'header_register_callback(fn () => header("Own: 1")); PhpSessions::start($settings); echo "page";';
+        same('1', found('^Own: (.*)', bare("$code \$_SESSION['a'] = 1;")));
+    },
+    "the driver's error page is not cacheable" => function (): void {
+        $response = bare('PhpSessions::start(["url" => getenv("APP_GATES") . "/missing"] + $settings);'
+            . 'header("Cache-Control: public, s-maxage=60"); $_SESSION["a"] = 1;');
+        same(['503', 'no-store'], [found('^HTTP\S+ (\d+)', $response), found('^Cache-Control: (.*)', $response)]);
+    },
+    "the app's lifetimes apply, also if it sets them after the driver's setup" => function (): void {
+        [$setUp, $long] = ['new PhpSessions($settings);', 'session_set_cookie_params(399 * 86400);'];
+        $cases = [
+            "$setUp session_start();" => [2.0, 30.0],
+            "$setUp ini_set('session.gc_maxlifetime', 8 * 3600); session_start();" => [8.0, 30.0],
+            "$setUp $long session_start();" => [399.0 * 24, 399.0],
+            "$long PhpSessions::start(\$settings, ['gc_maxlifetime' => 3600]);" => [1.0, 399.0],
+            "$long PhpSessions::start(\$settings + ['absolute' => 86400]);" => [24.0, 1.0],
+            'PhpSessions::start($settings)->expireAfter(399 * 86400);' => [399.0 * 24, 399.0],
+        ];
+        foreach ($cases as $code => $expected) {
+            $id = found('PHPSESSID=(\w+)', bare("$code \$_SESSION['user_id'] = '" . ($user = newName()) . "';"));
+            same([$code => $expected], [$code => timeLeft($id)]);
+            same([1, null], [command('SESSION.LOGOUTALL', $user)[0], command('SESSION.GET', $id)]);
+        }
+    },
+    'a longer lifetime or a renewed cookie moves the default deadline' => function (): void {
+        page($id = loggedIn(newName()), '$sessions->expireAfter(399 * 86400);');
+        same([399.0 * 24, 400.0], timeLeft($id));
+        foreach (['' => [1.0, 0.0], 'setcookie(session_name(), session_id());' => [2.0, 30.0]] as $code => $expected) {
+            command('SESSION.TOUCH', $id = loggedIn(newName()), 'ABSOLUTE', 3600);
+            page($id, $code);
+            same($expected, timeLeft($id));
+        }
+    },
+    'the app must say how it logs in' => function (): void {
+        $starts = [
+            fn () => new Holdfast\PhpSessions(['url' => 'memory://', 'namespace' => 'shop']),
+            fn () => new HoldfastSessionHandler('memory://', namespace: 'shop'),
+        ];
+        foreach ($starts as $start) {
+            same(1, preg_match('/"user_key".*\$_SESSION.*false/', thrown(InvalidArgumentException::class, $start)));
+        }
+    },
+    'HoldfastSessionHandler treats an assignment to its userKey as a login' => function (): void {
+        [$old, $user] = [page(null, '$_SESSION["a"] = 1;')->id, newName()];
+        $code = 'session_set_save_handler(new HoldfastSessionHandler($settings["url"], namespace: "-", userKey: "u"));'
+            . "session_start(); \$_SESSION['u'] = '$user';";
+        $id = found('PHPSESSID=(\w+)', bare($code, "Cookie: PHPSESSID=$old"));
+        same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $id)[2]]);
+    },
+    'with user_key false, only login() logs in, and clearing the session logs out' => function (): void {
+        $visit = fn (string $id, string $code): string => found('PHPSESSID=(\w+)', bare(
+            "\$sessions = PhpSessions::start(['user_key' => false] + \$settings); $code",
+            "Cookie: PHPSESSID=$id"
+        )) ?? $id;
+        [$old, $user] = [$visit('none', '$_SESSION["user_id"] = 7;'), newName()];
+        same(null, command('SESSION.GET', $old)[2]);
+        $id = $visit($old, "\$sessions->login('$user'); \$_SESSION = ['account' => 1];");
+        $id = $visit($id, 'session_regenerate_id();');
+        [$data, , $owner] = command('SESSION.GET', $id);
+        same([null, 'account|i:1;', $user], [command('SESSION.GET', $old), $data, $owner]);
+        $visit($id, '$_SESSION = [];');
+        same(null, command('SESSION.GET', $id));
+    },
+    'a write at the end of the script is stored, or fails the request' => function (): void {
+        $starts = [
+            'PhpSessions::start($settings);', 'PhpSessions::start($settings); ob_end_flush();',
+            'PhpSessions::start($settings); register_shutdown_function(fn () => exit);',
+            'new PhpSessions($settings); session_start();',
+        ];
+        $destructor = '$cart = new class { function __destruct() { $_SESSION["a"] = %s; } };';
+        // PHP destroys an object with several references after all the others.
+        foreach ($starts as $start) {
+            foreach ([$destructor, "$destructor \$alias = \$cart;"] as $code) {
+                $id = found('PHPSESSID=(\w+)', bare($start . sprintf($code, 1)));
+                same([$start => 'a|i:1;'], [$start => $id === null ? null : command('SESSION.GET', $id)[0]]);
+                same('500', found('^HTTP\S+ (\d+)', bare($start . sprintf($code, 'oversized()'))));
+            }
+        }
+        $id = page(null, 'ob_start(fn (string $output) => $_SESSION["a"] = $output); echo "page";')->id;
+        same('a|s:4:"page";', command('SESSION.GET', $id)[0]);
+    },
+    'a fatal error saves and unlocks the session' => function (): void {
+        $errors = ['trigger_error("fatal", E_USER_ERROR);', 'ini_set("memory_limit", "8M"); str_repeat("x", 1 << 24);'];
+        foreach ($errors as $error) {
+            same(500, page($id = page(null, '$_SESSION["a"] = 1;')->id, "\$_SESSION['a'] = 2; $error")->status);
+            same(['a|i:2;', false], [command('SESSION.GET', $id)[0], isLocked($id)]);
+        }
+    },
+    'a save that no replica confirms replaces the page with 503 and keeps the cookie' => function (): void {
+        $id = loggedIn(newName());
+        withServer(unconfirmed('SESSION.SET'), function (string $path) use ($id): void {
+            $code = "PhpSessions::start(['url' => '$path'] + \$settings); \$_SESSION['a'] = 1; echo 'saved';";
+            $response = bare($code, "Cookie: PHPSESSID=$id");
+            same(['503', '1'], [found('^HTTP\S+ (\d+)', $response), found('^Retry-After: (.*)', $response)]);
+            same(null, found('(saved|Set-Cookie)', $response));
+        });
     },
 ]);

@@ -4,6 +4,7 @@
 
 declare(strict_types=1);
 
+use Holdfast\Exception\RememberMeException;
 use Holdfast\PhpSessions;
 use Holdfast\RevocationEvent;
 
@@ -16,7 +17,8 @@ pcntl_alarm(300);
 function events(array $settings, Closure $callback): array
 {
     $events = [];
-    (new PhpSessions($settings))->onRevocation(function (RevocationEvent $event) use (&$events, $callback): mixed {
+    $sessions = new PhpSessions(REQUIRED + $settings);
+    $sessions->onRevocation(function (RevocationEvent $event) use (&$events, $callback): mixed {
         $events[] = array_filter((array) $event);
         return $callback($event, count($events));
     });
@@ -69,7 +71,7 @@ runTests([
     },
     'each helper reports its state' => function (): void {
         foreach ([getenv('APP_URL'), 'memory://'] as $url) {
-            same(null, ($sessions = new PhpSessions(['url' => $url]))->revocationState());
+            same(null, ($sessions = new PhpSessions(REQUIRED + ['url' => $url]))->revocationState());
             same([0, 'confirmed'], [$sessions->logoutEverywhere(newName()), $sessions->revocationState()]);
         }
         $helpers = [
@@ -79,9 +81,19 @@ runTests([
         ];
         foreach ($helpers as $index => $helper) {
             withServer(relay(fn () => "*2\r\n:1\r\n+pending\r\n"), function (string $path) use ($helper, $index): void {
-                $sessions = new PhpSessions(['url' => $path]);
+                $sessions = new PhpSessions(REQUIRED + ['url' => $path]);
                 same([$index === 0 ?: 1, 'pending'], [$helper($sessions), $sessions->revocationState()]);
             });
+        }
+    },
+    'with remember-me cookies but no hook, each helper ends the session and then fails' => function (): void {
+        $sessions = new PhpSessions(REQUIRED + ['url' => getenv('APP_URL'), 'remember_cookies' => ['remember']]);
+        foreach (['revoke', 'logoutOthers', 'logoutEverywhere'] as $helper) {
+            [$id, , , $handle] = command('SESSION.CREATE', 'a|i:1;', 'USER', $user = newName());
+            $arguments = $helper === 'revoke' ? [$handle, $user] : [$user];
+            $message = thrown(RememberMeException::class, fn () => $sessions->$helper(...$arguments));
+            same([true, null], [str_contains($message, '"on_revoke"'), $sessions->revocationState()]);
+            same(null, command('SESSION.GET', $id));
         }
     },
 ]);

@@ -4,6 +4,7 @@
 
 declare(strict_types=1);
 
+use Holdfast\Exception\RememberMeException;
 use Holdfast\Settings;
 use Holdfast\Symfony\HoldfastExtension;
 use Holdfast\Symfony\KernelListener;
@@ -15,6 +16,7 @@ use Symfony\Component\DependencyInjection\ParameterBag\ContainerBag;
 use Symfony\Component\EventDispatcher\EventDispatcher;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
+use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpFoundation\Session\Session;
 use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 use Symfony\Component\HttpFoundation\StreamedResponse;
@@ -46,10 +48,27 @@ function steps(?string $id, array ...$steps): object
     return get($id, '/do?steps=' . urlencode(json_encode($steps)));
 }
 
+/** Serves a page that a listener makes public, and that tells Symfony to leave its cache headers unchanged. */
+function publicPage(array $settings, array $server = []): Response
+{
+    [$original, $_ENV['HOLDFAST']] = [$_ENV['HOLDFAST'], json_encode($settings + holdfastSettings())];
+    ob_start();
+    try {
+        ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
+        $kernel->getContainer()->get('event_dispatcher')->addListener('kernel.response', fn ($event) => $event
+            ->getResponse()->setSharedMaxAge(60)->headers->set('Symfony-Session-NoAutoCacheControl', 'true'));
+        $query = ['steps' => '[["set", "a", "1"]]'];
+        return $kernel->handle(Request::create('/do', 'GET', $query, ['PHPSESSID' => newName()], [], $server));
+    } finally {
+        ob_end_clean();
+        $_ENV['HOLDFAST'] = $original;
+    }
+}
+
 /** Runs the body with Symfony's native storage and HoldfastSessionHandler, as earlier releases did. */
 function former(?string $id, Closure $body): string
 {
-    $handler = new HoldfastSessionHandler(getenv('APP_URL'));
+    $handler = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-', userKey: false);
     $session = new Session(new NativeSessionStorage(['use_cookies' => 0], $handler));
     session_id($id ?? '');
     $session->start();
@@ -60,6 +79,18 @@ function former(?string $id, Closure $body): string
 }
 
 runTests([
+    'the cookie has safe attributes' => function (): void {
+        foreach (['https' => true, 'http' => false] as $protocol => $isSecure) {
+            [$cookie] = publicPage([], ['HTTP_X_FORWARDED_PROTO' => $protocol])->headers->getCookies();
+            same([$isSecure, true, 'lax'], [$cookie->isSecure(), $cookie->isHttpOnly(), $cookie->getSameSite()]);
+        }
+    },
+    'a listener cannot make a cookie or an outage public' => function (): void {
+        foreach ([200 => getenv('APP_URL'), 503 => getenv('APP_GATES') . '/missing'] as $status => $url) {
+            $response = publicPage(['url' => $url]);
+            same([$status, 'private'], [$response->getStatusCode(), $response->headers->get('Cache-Control')]);
+        }
+    },
     'a worker keeps its visitors apart' => function (): void {
         $users = [newName(), newName()];
         $ids = array_map(fn (string $user) => steps(null, ['login', $user])->id, $users);
@@ -178,13 +209,16 @@ runTests([
         $slow->save($id, $bag(['slow' => 1]));
         same($bag(['quick' => 1, 'slow' => 1]), command('SESSION.GET', $id)[0]);
     },
-    'a revocation accepts a user object, and warns about remember-me without a listener' => function (): void {
-        steps(null, ['login', $user = newName()]);
-        $log = new ArrayObject();
-        $settings = new Settings(['logger' => [$log, 'append']]);
-        $sessions = new SymfonySessions(backend(), $settings, new RequestStack(), new EventDispatcher(), true);
-        same(1, $sessions->logoutEverywhere(new SymfonyApp\User($user)));
-        same(1, count(preg_grep('/RevokingSessions/', (array) $log)));
+    'a revocation accepts a user object, and fails with remember-me but no listener' => function (): void {
+        $id = steps(null, ['login', $user = newName()])->id;
+        $sessions = new SymfonySessions(backend(), new Settings(), new RequestStack(), new EventDispatcher(), true);
+        $message = thrown(RememberMeException::class, fn () => $sessions->logoutEverywhere(new SymfonyApp\User($user)));
+        same([true, null], [str_contains($message, 'RevokingSessions'), command('SESSION.GET', $id)]);
+    },
+    "the bundle finds the firewall's remember_me" => function (): void {
+        ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
+        $sessions = (fn () => $this->sessions)->call($kernel->getContainer()->get(SymfonyApp\Controller::class));
+        same(true, (fn () => $this->hasRememberMe)->call($sessions));
     },
     'a job reads a bound session, but a terminate listener does not' => function (): void {
         $id = command('SESSION.CREATE', '_sf2_attributes|' . serialize(['a' => 1]), 'BIND', '192.0.2.1')[0];
@@ -223,5 +257,38 @@ runTests([
             $_ENV['HOLDFAST'] = $settings;
         }
         same(409, $response->getStatusCode());
+    },
+    'the bundle needs a namespace' => function (): void {
+        $container = new ContainerBuilder();
+        $container->setParameter('session.storage.options', []);
+        (new HoldfastExtension())->load([['url' => 'memory://']], $container);
+        $message = thrown(InvalidArgumentException::class, fn () => $container->get(Holdfast\Backend\Backend::class));
+        same(true, str_contains($message, '"namespace"'));
+    },
+    'equal changes to any bag conflict, except for those that Symfony makes itself' => function (): void {
+        $cases = [
+            ['_sf2_attributes', ['n' => 1], ['n' => 2], true],
+            ['_extra', ['n' => 1], ['n' => 2], true],
+            ['_symfony_flashes', [], ['notice' => ['saved']], true],
+            ['_symfony_flashes', ['notice' => ['saved']], [], false],
+            ['_sf2_attributes', ['_security_main' => 'old'], ['_security_main' => 'new'], false],
+            ['_sf2_meta', ['u' => 1], ['u' => 2], false],
+        ];
+        foreach ($cases as [$bag, $before, $after, $expected]) {
+            [$base, $changed] = ["$bag|" . serialize($before), "$bag|" . serialize($after)];
+            same([$bag => $expected], [$bag => (new SymfonyFormat())->overwrites($changed, $base, $changed)]);
+        }
+    },
+    "the framework's lifetimes apply" => function (): void {
+        $requests = new RequestStack();
+        $requests->push(Request::create('/'));
+        foreach ([399 * 24 => [], 1 => ['gc_maxlifetime' => 3600]] as $hours => $options) {
+            $options += ['cookie_lifetime' => 399 * 86400];
+            $settings = StorageFactory::settings([], $options, null);
+            $factory = new StorageFactory(backend(), $settings, $requests, $options, '_sf2_meta', 0);
+            ($session = new Session($factory->createStorage(null)))->set('a', 1);
+            $session->save();
+            same([(float) $hours, 399.0], timeLeft($session->getId()));
+        }
     },
 ]);

@@ -54,6 +54,7 @@ function worker(array $config = [], ?Closure $boot = null): Closure
             'result' => json_decode($response->getContent())->result ?? null,
             'id' => ($cookies['laravel_session'] ?? null)?->getValue(),
             'cookies' => $cookies,
+            'cacheControl' => $response->headers->get('Cache-Control'),
         ];
     };
 }
@@ -68,7 +69,9 @@ function registerFormerHandler(Container $app): void
 {
     $app['session']->extend('holdfast', fn () => new HoldfastSessionHandler(
         getenv('APP_URL'),
-        onUnknownID: fn () => $app['session']->setId(null)
+        onUnknownID: fn () => $app['session']->setId(null),
+        namespace: '-',
+        userKey: false,
     ));
     $owner = fn (?string $user) => $app['session']->getHandler()->belongsTo($user);
     $app['events']->listen(

@@ -8,11 +8,15 @@ declare(strict_types=1);
 
 require __DIR__ . '/support.php';
 
-if (isset($_GET['former'])) {
-    session_set_save_handler($sessions = new HoldfastSessionHandler(getenv('APP_URL')), true);
+if (isset($_GET['bare'])) {
+    // The code starts the session itself.
+    $settings = REQUIRED + ['url' => getenv('APP_URL')];
+} elseif (isset($_GET['former'])) {
+    $sessions = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-', userKey: false);
+    session_set_save_handler($sessions, true);
     session_start();
 } else {
-    $sessions = Holdfast\PhpSessions::start([
+    $sessions = Holdfast\PhpSessions::start(REQUIRED + [
         'url' => getenv('APP_URL'),
         'guest_ids' => isset($_COOKIE['guest']) ? [$_COOKIE['guest']] : null,
         'remember_cookies' => ['remember'],

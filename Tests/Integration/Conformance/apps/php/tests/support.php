@@ -17,6 +17,8 @@ use Holdfast\Visitor;
 require_once getenv('APP_DIRECTORY') . '/vendor/autoload.php';
 
 const TIMES = ['IDLE' => [600], 'ABSOLUTE' => [600]];
+/** The settings that plain PHP requires. */
+const REQUIRED = ['namespace' => '-', 'user_key' => 'user_id'];
 
 // phpcs:ignore PSR1.Classes.ClassDeclaration.MissingNamespace
 final class UserId
@@ -73,7 +75,7 @@ function newName(): string
 /** @param array<string, mixed> $settings */
 function backend(array $settings = []): Backend
 {
-    return Backends::open(new Settings($settings + ['url' => getenv('APP_URL')]));
+    return Backends::open(new Settings($settings + ['url' => getenv('APP_URL'), 'namespace' => '-']));
 }
 
 /** Sends a command on a connection of its own. */
@@ -88,6 +90,13 @@ function isLocked(string $id): bool
     $token = $backend->lock($id, 0.001);
     $token === null || $backend->unlock($id, $token);
     return $token === null;
+}
+
+/** @return array{float, float} The session's TTL in hours, and the days until its absolute deadline. */
+function timeLeft(string $id): array
+{
+    $reply = command('SESSION.GET', $id, 'NOTOUCH', 'FULL');
+    return [round($reply[3] / 3600e3), round(($reply[7] / 1000 - time()) / 86400)];
 }
 
 /** Makes the replacement of this id appear to be ten seconds old. */
@@ -133,6 +142,12 @@ function relay(Closure $intercept): Closure
             fwrite($client, $intercept($request) ?? (fwrite($daemon, $request) ? fread($daemon, 65536) : ''));
         }
     };
+}
+
+/** A relay for which no replica confirms this command. */
+function unconfirmed(string $name): Closure
+{
+    return relay(fn (string $request) => str_contains($request, "$name\r") ? "-UNREPLICATED by 0 replicas\r\n" : null);
 }
 
 function olderDaemon(): Closure

@@ -13,6 +13,7 @@ from unittest import mock
 import redis
 
 from holdfast_sessions.address import PROTOCOL
+from holdfast_sessions.options import Options
 
 URL = os.environ["APP_URL"]
 PASSWORD_URL = os.environ["APP_PASSWORD_URL"]
@@ -27,6 +28,11 @@ def connect(database=0):
 
 
 call = connect().execute_command
+
+
+def unnamed(*arguments, **options):
+    """Returns options for the unnamed namespace, which `call` and `create` use too."""
+    return Options(*arguments, **{"namespace": "-", **options})
 
 
 def unique():
@@ -82,11 +88,11 @@ def cookies(headers):
 
 
 class Relay:
-    """A socket in front of the daemon. `lose` and `reject` name commands; `lose` applies only once."""
+    """A socket in front of the daemon. `lose`, `reject` and `unconfirmed` name commands; `lose` applies only once."""
 
     def __init__(self, test, tls=None):
         self.names, self.lose, self.reject, self._tls = [], None, None, tls
-        self.requests = []
+        self.requests, self.unconfirmed, self.token = [], None, None
         self.error = "NOMASTER no verified master"
         if tls:
             self._listener = socket.create_server(("127.0.0.1", 0))
@@ -123,10 +129,12 @@ class Relay:
                         continue
                     server.sendall(request)
                     reply = _read(replies)
+                    if name == "SESSION.LOCK" and reply.startswith(b"*"):
+                        self.token = reply.split(b"\r\n")[2]
                     if name == self.lose:
                         self.lose = None
                         return
-                    client.sendall(reply)
+                    client.sendall(b"-UNREPLICATED no replica confirmed\r\n" if name == self.unconfirmed else reply)
 
 
 def _read(stream):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Behavior that is specific to Flask and Flask-Login."""
+import gc
 import unittest
 from unittest import mock
 from datetime import datetime, timedelta, timezone
@@ -12,12 +13,12 @@ from flask import session
 from flask_site import Site
 
 from holdfast_flask import Holdfast
-from holdfast_sessions import ConfigurationError, Revocation, clear_memory
+from holdfast_sessions import ConfigurationError, RememberMeError, Revocation, clear_memory
 
 
 class SessionTests(unittest.TestCase):
     def test_one_extension_serves_several_apps(self):
-        holdfast, apps = Holdfast(), [flask.Flask(name) for name in "ab"]
+        holdfast, apps = Holdfast(namespace="-"), [flask.Flask(name) for name in "ab"]
         for app, url in zip(apps, support.BACKENDS, strict=True):
             app.config["HOLDFAST_URL"] = url
             holdfast.init_app(app)
@@ -29,6 +30,14 @@ class SessionTests(unittest.TestCase):
 
     def test_an_invalid_setting_fails_at_startup(self):
         self.assertRaisesRegex(ConfigurationError, "HOLDFAST_SESSION_BIND", Site, HOLDFAST_SESSION_BIND="yes")
+
+    def test_an_app_without_flask_login_must_say_how_it_logs_in(self):
+        message = "user_key.*session key.*False"
+        self.assertRaisesRegex(ConfigurationError, message, Site, HOLDFAST_USER_KEY=True)
+        with mock.patch.dict("sys.modules", flask_login=None):
+            self.assertRaisesRegex(ConfigurationError, message, Site, HOLDFAST_USER_KEY=None)
+        site = Site(HOLDFAST_USER_KEY=None, PROPAGATE_EXCEPTIONS=True)
+        self.assertRaisesRegex(ConfigurationError, message, site.visit, str)
 
     def test_the_session_is_a_mapping(self):
         site = Site()
@@ -131,7 +140,7 @@ class SessionTests(unittest.TestCase):
         site.cookies["session"] = session_id = support.create('{"a":{" t":[1,2]},"b":{" b":"/w=="}}')
         self.assertEqual(site.text(lambda: (session["a"], session.pop("b"))), r"((1, 2), b'\xff')")
         self.assertEqual(support.call("SESSION.GET", session_id)[0], b'{"a":{" t":[1,2]}}')
-        holdfast = Holdfast(flask.Flask(__name__), support.URL, True, 7)
+        holdfast = Holdfast(flask.Flask(__name__), support.URL, True, 7, namespace="-")
         self.assertEqual((holdfast.lock, holdfast.days, holdfast.redis.ping()), (True, 7, True))
 
 
@@ -223,6 +232,15 @@ class FlaskLoginTests(unittest.TestCase):
     def is_logged_in(self, site):
         return site.text(lambda: flask_login.current_user.is_authenticated) == "True"
 
+    def test_a_login_counts_with_any_user_key(self):
+        for user_key in (None, False, "user_id"):
+            site, user = Site(HOLDFAST_USER_KEY=user_key), User()
+            flask_login.LoginManager(site.app).user_loader(lambda _, user=user: user)
+            site.text(lambda: session.update(cart=1))
+            planted = site.cookies["session"]
+            site.text(lambda user=user: flask_login.login_user(user))
+            self.assertEqual((support.call("SESSION.GET", planted), len(site.holdfast.devices(user.id))), (None, 1))
+
     def test_a_failed_login_sets_no_remember_me_cookie(self):
         for fail in (lambda: 1 / 0, lambda: session.update(awaits_code=object())):
             site = self.site()
@@ -233,15 +251,14 @@ class FlaskLoginTests(unittest.TestCase):
         site = self.site()
         self.assertEqual(site.text(lambda: (flask_login.login_user(self.user), [
             device["current"] for device in site.holdfast.devices(flask_login.current_user)])), "(True, [True])")
-        self.assertTrue(site.holdfast.end(self.user, self.remembered().text(
-            lambda: next(each["handle"] for each in site.holdfast.devices(self.user) if each["current"]))))
+        (other := self.site()).text(lambda: flask_login.login_user(self.user))
+        self.assertTrue(site.holdfast.end(self.user, self.handle(other, self.user)))
         self.assertEqual((site.holdfast.login_failed(self.user), site.holdfast.login_failed(self.user.name)), (1, 2))
         self.assertEqual(site.holdfast.log_out_everywhere(self.user, but_here=True), 1)
         self.assertEqual(site.text(lambda: site.holdfast.devices(flask_login.current_user)), "[]")
 
     def test_a_logout_everywhere_revokes_the_requests_own_login(self):
-        site = Site()
-        flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
+        site = self.site_without_hook(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=False)
         self.assertEqual(site.text(lambda: (
             flask_login.login_user(self.user), site.holdfast.log_out_everywhere(support.unique()),
             site.holdfast.log_out_everywhere(self.user), session.update(a=1))), "(True, 0, 1, None)")
@@ -280,13 +297,40 @@ class FlaskLoginTests(unittest.TestCase):
         self.assertRaises(TypeError, self.site().holdfast.log_out_everywhere, object())
         self.assertRaises(TypeError, Site(HOLDFAST_USER_KEY="name").holdfast.log_out_everywhere, self.user)
 
-    def test_remember_me_without_a_hook_warns_once(self):
-        site = Site()
+    def site_without_hook(self, **config):
+        site = Site(**config)
         flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
-        with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            for _ in range(2):
-                site.text(lambda: flask_login.login_user(self.user, remember=True))
-        self.assertEqual(["HOLDFAST_INVALIDATE_REMEMBER_TOKENS" in line for line in log.output], [True])
+        return site
+
+    def handle(self, site, user):
+        return site.text(lambda: next(each["handle"] for each in site.holdfast.devices(user) if each["current"]))
+
+    def test_without_a_hook_a_revocation_fails_in_every_process(self):
+        laptop, job = self.site_without_hook(), self.site_without_hook().holdfast
+        # A job may keep only the extension, not its app.
+        gc.collect()
+        for end in (job.logout_everywhere, lambda user: job.revoke(user, self.handle(laptop, user))):
+            laptop.text(lambda: flask_login.login_user(self.user, remember=True))
+            with self.assertRaisesRegex(RememberMeError, "HOLDFAST_INVALIDATE_REMEMBER_TOKENS") as raised:
+                end(self.user)
+            self.assertEqual((raised.exception.revocation.count, job.devices(self.user)), (1, []))
+
+    def test_an_app_can_rule_out_remember_me_until_it_uses_it(self):
+        site = self.site_without_hook(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=False)
+        site.text(lambda: flask_login.login_user(self.user))
+        self.assertEqual(site.holdfast.logout_everywhere(self.user).count, 1)
+        site.text(lambda: flask_login.login_user(self.user, remember=True))
+        self.assertRaises(RememberMeError, site.holdfast.logout_everywhere, self.user)
+
+    def test_revoking_a_device_replaces_the_token_only_if_it_is_remembered(self):
+        phone, laptop, kiosk = self.remembered(), self.site(), self.site()
+        laptop.text(lambda: (laptop.holdfast.login(self.user.name), flask_login.login_user(self.user, remember=True)))
+        kiosk.text(lambda: flask_login.login_user(self.user))
+        for site, expected in ((kiosk, [True, True, False]), (laptop, [True, False, False]), (phone, [False] * 3)):
+            handle = self.handle(site, self.user.name)
+            counts = [phone.text(lambda handle=handle: phone.holdfast.revoke(self.user.name, handle).count)
+                      for _ in range(2)]
+            self.assertEqual((counts, list(map(self.is_logged_in, (phone, laptop, kiosk)))), (["1", "0"], expected))
 
     def test_logging_out_others_renews_this_devices_token(self):
         site, other = self.remembered(), self.remembered()

@@ -13,12 +13,13 @@ from starlette.exceptions import HTTPException
 from starlette.responses import PlainTextResponse
 from starlette.routing import Route, WebSocketRoute
 
+from holdfast_sessions import ConfigurationError
 from holdfast_starlette import Holdfast, SessionMiddleware
 
 
 class StarletteTests(unittest.IsolatedAsyncioTestCase):
     def start(self, url=support.URL, middleware=None, **options):
-        self.holdfast, self.actions = Holdfast(url, **options), []
+        self.holdfast, self.actions = Holdfast(url, namespace="-", user_key=False, **options), []
         self.addAsyncCleanup(self.holdfast.close)
 
         async def view(request):
@@ -36,6 +37,11 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
     async def visit(self, browser, action):
         self.actions.append(action)
         return await browser.get()
+
+    def test_the_app_must_say_how_it_logs_in(self):
+        for options in ({}, {"user_key": True}, {"user_key": ""}):
+            with self.assertRaisesRegex(ConfigurationError, "user_key.*session key.*False"):
+                Holdfast("memory://", namespace="shop", **options)
 
     async def test_cookie_attributes(self):
         browser = self.start(lifetime=600, middleware={
@@ -120,13 +126,11 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
             await self.visit(self.start(), lambda _: support.use_missing_cache())
 
     async def test_helpers_accept_the_user_object(self):
-        browser, name = self.start(remember_cookies=["remember"]), support.unique()
+        browser, name = self.start(), support.unique()
         await self.visit(browser, lambda request: self.holdfast.login(request, SimpleUser(name)))
         self.assertEqual(await self.visit(browser, self.holdfast.user), name)
         self.assertEqual(len(await self.holdfast.devices(SimpleUser(name))), 1)
-        with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            self.assertEqual(await self.holdfast.log_out_everywhere(SimpleUser(name)), 1)
-        self.assertIn("invalidate_remember_tokens", log.output[0])
+        self.assertEqual(await self.holdfast.log_out_everywhere(SimpleUser(name)), 1)
 
     async def test_a_slow_request_extends_its_lock(self):
         relay, session_id = support.Relay(self), support.create('{"a":1}')

@@ -12,6 +12,8 @@ class RackAppTest < Minitest::Test
 
   Member = Struct.new(:id) { def to_key = [id] }
   Mapping = Struct.new(:to, :rememberable?)
+  Remembered = Struct.new(:remember_created_at, :forgotten) { def forget_me! = (self.forgotten = true) }
+  Finder = Struct.new(:records) { def get(id) = records[id] }
 
   # Provides the part of Devise that the gem reads.
   def with_devise(**mappings)
@@ -158,12 +160,18 @@ class RackAppTest < Minitest::Test
     Rails.singleton_class.remove_method(:application) if defined?(Rails.application)
   end
 
-  def test_a_revocation_warns_once_about_remember_me_without_a_hook
-    with_devise(user: Mapping.new(Member, true)) do
-      app
-      2.times { HoldfastSession.log_out_everywhere(unique) }
+  def test_a_revocation_forgets_the_remembered_devise_record_of_its_scope
+    records = Array.new(2) { Remembered.new(Time.now) }
+    models = records.map { |record| Struct.new(:to_adapter).new(Finder.new({ '7' => record })) }
+    with_devise(user: Mapping.new(models[0], true), admin: Mapping.new(models[1], true)) do
+      app(url: 'memory://', remember_cookies: ['remember_user_token'])
+      HoldfastSession.logout_everywhere('admin:7')
+      assert_equal [nil, true], records.map(&:forgotten)
+      HoldfastSession.revoke(7, 'handle')
+      assert_equal [[nil, true]] * 2, records.map(&:to_a)
+      app(url: 'memory://', user_from: proc {})
+      assert_raises(Holdfast::Sessions::RememberMeError) { HoldfastSession.logout_everywhere(7) }
     end
-    assert_equal 1, log.string.scan('on_revoke').size
   end
 
   def test_a_lock_is_renewed_during_its_request
@@ -194,7 +202,7 @@ class RackAppTest < Minitest::Test
   def test_a_lookup_finds_another_session_with_or_without_a_request
     other = visitor
     other.visit { |session| session['a'] = 1 }
-    store = store_class.new(nil, url: ENV.fetch('APP_URL'))
+    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'))
     id = Rack::Session::SessionId.new(other.id)
     assert_equal({ 'a' => 1 }, store.find_session(nil, id).last)
     found = logged_in(unique).visit { |session, env| session.to_hash && store.find_session(Rack::Request.new(env), id) }
@@ -206,7 +214,7 @@ class RackAppTest < Minitest::Test
   def test_a_lookup_in_a_job_ignores_the_binding
     [ENV.fetch('APP_URL'), 'memory://'].each do |url|
       browser = log_in(visitor(url:, bind: :enforce), user: unique, admin: admin = unique)
-      store = store_class.new(nil, url:, key: 'sid')
+      store = store_class.new(nil, session_namespace: '-', url:, key: 'sid')
       own = Rack::Request.new('HTTP_COOKIE' => "sid=#{browser.id}", 'REMOTE_ADDR' => '192.0.2.1')
       assert_equal([2, 0], [nil, own].map { store.find_session(_1, browser.id).last.size })
       HoldfastSession.logout_everywhere("admin:#{admin}")
@@ -219,7 +227,7 @@ class RackAppTest < Minitest::Test
     elsewhere = { 'REMOTE_ADDR' => '192.0.2.1' }
     [ENV.fetch('APP_URL'), 'memory://'].product([true, false]) do |url, passes_request|
       id = logged_in(user = unique, url:, bind: :enforce).id
-      store = store_class.new(nil, url:, key: 'sid')
+      store = store_class.new(nil, session_namespace: '-', url:, key: 'sid')
       look = ->(_, env) { store.find_session((Rack::Request.new(env) if passes_request), id).last.size }
       viewers = [nil, unique, user].map do |name|
         visitor(url:, bind: :enforce).tap { _1.visit(elsewhere) { |_, env| env['warden'].set_user(name) if name } }
@@ -231,14 +239,14 @@ class RackAppTest < Minitest::Test
 
   def test_a_lookup_for_a_request_outside_the_middleware_checks_the_binding
     id = logged_in(unique, bind: :enforce).id
-    store = store_class.new(nil, url: ENV.fetch('APP_URL'), key: 'sid')
+    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'), key: 'sid')
     requests = %w[127.0.0.1 192.0.2.1].map { Rack::Request.new('REMOTE_ADDR' => _1) }
     assert_equal([1, 0], requests.map { store.find_session(_1, id).last.size })
   end
 
   def test_a_lookup_works_with_an_older_daemon
     browser = logged_in(unique)
-    store = store_class.new(nil, url: ENV.fetch('APP_URL'), logger: Logger.new(log))
+    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'), logger: Logger.new(log))
     assert_equal [1, ''], [with_older_daemon { store.find_session(nil, browser.id).last.size }, log.string]
   end
 

@@ -46,7 +46,7 @@ module Support
   PAGE = lambda do |env|
     page = env['test.page']
     env['test.value'] = page.call(*[env['rack.session'], env].first(page.arity == 2 ? 2 : 1))
-    [env.fetch('test.status', 200), {}, []]
+    [env.fetch('test.status', 200), env.fetch('test.headers', {}), []]
   end
 
   # Does what `protect_from_forgery with: :null_session` does without a token.
@@ -63,7 +63,7 @@ module Support
 
   def app(**options)
     warden = Warden::Manager.new(PAGE) { |config| config.failure_app = ->(_) { [401, {}, []] } }
-    store = store_class.new(warden, { url: ENV.fetch('APP_URL'), key: 'sid', same_site: :lax,
+    store = store_class.new(warden, { url: ENV.fetch('APP_URL'), key: 'sid', session_namespace: '-',
                                       logger: Logger.new(log), **options })
     store_class == HoldfastSession ? store : ActionDispatch::Cookies.new(store)
   end
