@@ -162,7 +162,7 @@ struct DedicatedFailoverTests {
       // A read goes on where it was.
       try await promoted.query(["XADD", "stream", "*", "f", "v"])
       let read = try await reader.receive()
-      #expect(read.elements?.first?.elements?.first == .text("stream"))
+      #expect(read.elements?.first?.elements?.first == .text("stream"), "\(read)")
     }
   }
 }

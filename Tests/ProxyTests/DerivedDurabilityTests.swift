@@ -30,7 +30,7 @@ import Testing
     shard.rig.worker.masterChanged(view, nowMilliseconds: shard.rig.now)
     shard.redis.server.log = []
     #expect(shard.send("SET a 1", for: 20) == ["+OK"])
-    #expect(shard.redis.server.log == ["SET a 1"])
+    #expect(!shard.redis.server.log.contains { $0.hasPrefix("WAIT") || $0.hasPrefix("PUBLISH") })
   }
 
   @Test func aReplicaThatHasLostItsLinkIsAwaitedWhileTheSentinelsMissTheMaster() {

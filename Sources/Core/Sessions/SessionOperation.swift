@@ -117,7 +117,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
       let step = work.failed(word)
       guard word == .noMaster else {
         if word?.wasExecuted == .perhaps { uncertainError = text }
-        return step ?? .reply(.error(Self.withoutScript(text)))
+        // The refusal of a retry says nothing about the first attempt.
+        let earlier = word?.wasExecuted ?? .no == .no ? uncertainError : nil
+        return step ?? .reply(.error(earlier ?? Self.withoutScript(text)))
       }
       // The wait has timed out, so another call would fail the same way.
       if case .reply? = step, let step { return step }

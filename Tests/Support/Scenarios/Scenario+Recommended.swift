@@ -7,6 +7,9 @@ import Proxy
 import Settings
 import TestSupport
 
+/// Keeps this machine's own configuration out.
+private let emptyFile: String? = try? TestDirectory().write("empty.yaml", "")
+
 extension Scenario.Settings {
   /// What `holdfast generate` writes, in front of servers that run the example files.
   static func recommended(for mode: Scenario.Mode, without omitted: [Feature] = []) -> Self {
@@ -37,8 +40,8 @@ extension Scenario.Settings {
       case .sentinel: [("sentinel.addresses", "s"), ("sentinel.master", "m")]
       case .cluster: [("cluster.addresses", "c")]
       }
-    guard
-      let daemon = try? Settings.load(file: "/dev/null", environment: [:], flags: servers + flags)
+    guard let emptyFile,
+      let daemon = try? Settings.load(file: emptyFile, environment: [:], flags: servers + flags)
     else { preconditionFailure("the daemon rejects \(flags)") }
     let proxy = daemon.gateway.proxy
     usesFastFailover = daemon.fastFailover != .never

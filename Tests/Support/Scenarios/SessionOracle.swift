@@ -10,7 +10,8 @@ extension ScenarioRun {
       return [Finding(.wrongResult, "the session has the data \(stored)", login)]
     }
     guard let logout = commands.dropFirst().first, logout.effect != .notExecuted else {
-      return stored == nil && mustSurvive(login) ? [Finding(.lostSession, "at the end", login)] : []
+      let time = commands.dropFirst().first.map { "after \($0)" } ?? "at the end"
+      return stored == nil && mustSurvive(login) ? [Finding(.lostSession, time, login)] : []
     }
     let reply = logout.replies.last?.elements
     if reply?.first == .integer(0), mustSurvive(login) {

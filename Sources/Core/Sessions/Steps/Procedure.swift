@@ -143,12 +143,13 @@ extension Procedure {
 
   /// Handles an error reply to the last call.
   mutating func handle(error word: ErrorWord?) -> SessionStep? {
-    guard word != .noMaster else {
-      let isDoubtful = flow.hasWrites && flow.restarts > 0 || flow.batch?.isHalfWritten == true
-      return interrupted(by: word) ?? (isDoubtful ? .interrupted : nil)
+    if word != .noMaster, flow.batch?.isOptional == true {
+      return handle(.null, nowMilliseconds: flow.nowMilliseconds)
     }
-    guard flow.batch?.isOptional == true else { return interrupted(by: word) }
-    return handle(.null, nowMilliseconds: flow.nowMilliseconds)
+    let isDoubtful =
+      flow.hasWrites && flow.restarts > 0 && word?.wasExecuted ?? .no == .no
+      || word == .noMaster && flow.batch?.isHalfWritten == true
+    return interrupted(by: word) ?? (isDoubtful ? .interrupted : nil)
   }
 
   mutating func begin(nowMilliseconds: Int64) -> SessionStep {
