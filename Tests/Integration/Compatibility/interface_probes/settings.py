@@ -25,7 +25,8 @@ def settings(lab):
     for arguments in (fixed, ["--sentinels", lab.refusing_address, "--master", "main"]):
         for key, (value, source) in _effective(lab, *arguments).items():
             if source == "default":
-                defaults[key] = value
+                # Some of Sentinel's defaults are invalid with a fixed address.
+                defaults.setdefault(key, value)
                 yield f"{key} = {value}"
 
     variables = {_variable(key): value for key, value in defaults.items() if value not in UNSET}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares observed lines with a snapshot file, which can only grow."""
+"""Compares observed lines with a snapshot file, from which lines are removed only by hand."""
 import difflib
 
 REPORTED_MAX = 40
@@ -15,8 +15,8 @@ def compare(path, observed, update):
         print(f"FAIL {name}: removed or changed: {line}" + (f"  (now: {similar[0]})" if similar else ""))
     if missing:
         # Recording now would make the changed form of a line part of the interface.
-        print(f"FAIL {name}: {len(missing)} line(s) of {path.parent.name}/{path.name} no longer hold. Existing "
-              "programs depend on them: restore the old behavior, and add the new one next to it.")
+        print(f"FAIL {name}: {len(missing)} line(s) of {path.parent.name}/{path.name} no longer hold. Programs "
+              "may depend on them: restore the behavior, or delete the lines and say so in the changelog.")
     elif added and update:
         path.parent.mkdir(exist_ok=True)
         path.write_text("".join(f"{line}\n" for line in sorted(recorded | observed)), encoding="utf-8")
