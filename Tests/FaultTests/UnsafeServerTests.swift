@@ -4,7 +4,7 @@ import RedisLab
 import TestSupport
 import Testing
 
-/// Servers that would lose data are named by `holdfast init`, the upgrade check and the daemon.
+/// `holdfast init`, the upgrade check and the daemon name the servers that would lose data.
 @Suite(.faultTest) struct UnsafeServerTests {
   private func expect(
     _ program: String, _ arguments: [String], status: Int32, _ texts: String...

@@ -254,6 +254,8 @@ QUICK = (
     "sentinel: control, lost host without detection",
     "cluster: unanswered SET",
     "sentinel: unanswered DEL",
+    "sentinel: only addresses, one replica, unguarded kill",
+    "cluster: only addresses, one replica, unguarded kill",
     "cluster: lost replica",
     "sentinel: returned replica",
     "sentinel: shared address",

@@ -68,6 +68,8 @@ def _check_reply(connection: resp.Connection, *allowed: object) -> Symptoms:
 
 def unanswered_delete(lab: HostLab, settings: list[str]) -> Symptoms:
     """A DEL that has released a lock does not also release the next holder's."""
+    # By default, no DEL is retried, whatever its stamp says.
+    settings = [*settings, "replay=standard"]
     first, second = App(lab, settings), App(lab, settings)
     expect(first.call("SET", KEY, "first", "NX"), "the free lock was refused")
     with _unanswered(lab, first, "DEL", KEY) as (connection, sender):

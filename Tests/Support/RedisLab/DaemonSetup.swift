@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 
-/// The settings of a daemon in the lab, besides its servers' addresses.
+/// The settings of a daemon in the lab, other than its servers' addresses.
 package struct DaemonSetup: Sendable {
   private let settings: [(key: String, value: String)]
 
@@ -22,7 +22,7 @@ package struct DaemonSetup: Sendable {
 }
 
 extension DaemonSetup {
-  /// A node of the lab restarts only when a test says so.
+  /// A node of the lab restarts only when a test restarts it.
   private init(declining declined: Set<Feature>) {
     let features = Feature.allCases.flatMap { feature in
       feature.isOff(without: declined)

@@ -253,6 +253,9 @@ class HostLab(ProcessLab, abc.ABC):
     def _new_node(self, example: str, host: str, port: int) -> Server:
         node = Server(example, f"node-{host}-{port}", (host, port), self.folder)
         node.set("enable-debug-command", "local")
+        if self.setup.replicas == 1:
+            # As the example advises.
+            node.set("min-replicas-to-write", 0)
         return node
 
     def _start_server(self, server: Server) -> None:
