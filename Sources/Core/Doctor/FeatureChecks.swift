@@ -112,7 +112,7 @@ extension Doctor {
   }
 
   private static let hostLossOff: Check = { facts in
-    // A client that bypasses Holdfast would lose writes to each failover that a short outage causes.
+    // A client that bypasses Holdfast would lose writes to the failovers after short outages.
     guard facts.usesFastFailover, !facts.features.contains(.hostLoss), facts.isHoldfastOnlyClient,
       let timeout = facts.serverTimeout
     else { return [] }

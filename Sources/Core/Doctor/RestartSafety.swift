@@ -49,7 +49,7 @@ extension DeploymentFacts {
       + changes.map { "set \($0.name) \($0.value)" }
   }
 
-  /// Names the nodes whose immediate restart would lose writes, and the fixes; nil if there is none.
+  /// Names the nodes whose immediate restart would lose writes, and the fixes; nil if none would.
   package var restartWarning: String? {
     let nodes = exposedNodes.filter { !holdFixes(for: $0).isEmpty }
     guard !nodes.isEmpty else { return nil }

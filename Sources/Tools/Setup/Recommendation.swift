@@ -6,7 +6,7 @@ import Proxy
 import Settings
 import Wording
 
-/// The features of the daemon that `holdfast init` sets up, and what the servers still need for them.
+/// The features that `holdfast init` sets up, and what the servers still need for them.
 package struct Recommendation {
   package struct Choice {
     let feature: Feature
@@ -114,8 +114,8 @@ package struct Recommendation {
     }
   }
 
-  /// Why a feature is off although it was not declined. One that merely lacks a permission stays on,
-  /// because it works as soon as that is granted.
+  /// Why a feature is off although it was not declined. One that merely lacks a permission stays
+  /// on, because it works as soon as that is granted.
   ///
   /// - Parameter isChosen: Whether an option or the previous file asks for it.
   private static func obstacle(to feature: Feature, _ facts: DeploymentFacts, _ isChosen: Bool)

@@ -61,8 +61,8 @@ class OperatedLab(OperatorSteps, HostLab):
         # This fails if init would leave a feature off.
         self.recommended_settings()
         self.terminal.run(" ".join(["holdfast init", *(seed.address for seed in self.seeds), *self.login_options(),
-                                    "--safe-restarts", "--host-loss", "--output", self.config, "--listen", self.socket]),
-                          self.seeds[0].host)
+                                    "--safe-restarts", "--host-loss", "--output", self.config,
+                                    "--listen", self.socket]), self.seeds[0].host)
         return apps.App(self, ())
 
     def install(self, server):

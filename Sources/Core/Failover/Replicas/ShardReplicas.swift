@@ -11,8 +11,8 @@
 /// masters confirms that it was not promoted. A slow one is left out while it stays connected.
 ///
 /// A host with most of the masters can hold an election alone when it is cut off, and its replica
-/// then has no rival. So writes wait for that replica, unless it is down or out of service. The same
-/// holds for a shard's only replica, whose crash a majority of the masters must confirm too.
+/// then has no rival. So writes wait for that replica, unless it is down or out of service. The
+/// same holds for a shard's only replica, whose crash a majority of the masters must confirm too.
 struct ShardReplicas: Sendable, Equatable {
   private struct Member: Equatable {
     var address: NodeAddress?

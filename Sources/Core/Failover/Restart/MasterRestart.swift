@@ -3,8 +3,8 @@
 /// Decides whether a master that has restarted may be used, for Sentinel and Cluster alike.
 ///
 /// The new process has only what was on disk, and its replicas discard their data to copy it. While
-/// a replica may have more, the master is therefore held, and replaced like a dead one. The hold has
-/// no timeout, because its end would lose that data.
+/// a replica may have more, the master is therefore held, and replaced like a dead one. The hold
+/// has no timeout, because its end would lose that data.
 struct MasterRestart {
   enum Verdict: Equatable {
     /// A replica has yet to answer, or to notice the restart.
