@@ -169,14 +169,17 @@ def default_user(lab):
     with resp.Connection(lab.socket, timeout=30.0) as app:
         for number in range(20):
             app.call("RPUSH", "jobs", number)
-    is_affected = jobs_after_restart(lab, "before") < 20
+        app.pipeline([("MULTI",), ("RPUSH", "jobs", 20), ("RPUSH", "jobs", 21), ("EXEC",)])
+    count = jobs_after_restart(lab, "before")
+    is_affected = count < 22
+    expect("the jobs from outside a transaction", min(count, 20), 20)
     output, is_written = init()
     expect("init accepts the servers", is_written, not is_affected)
     expect("doctor warns", warns("doctor"), is_affected)
     poll(f"status warns: {is_affected}", lambda: warns("status") == is_affected)
     for command in re.findall("redis-cli -h .*", output):
         shell(lab, command)
-    expect("jobs after the fix", jobs_after_restart(lab, "after"), 20)
+    expect("jobs after the fix", jobs_after_restart(lab, "after"), 22)
     expect("init accepts the servers after the fix", init()[1], True)
     poll("a status without the warning", lambda: not warns("status"), 1.0)
 

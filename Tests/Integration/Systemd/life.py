@@ -203,7 +203,8 @@ def set_held_back(lab, key):
     master = lab.master_port()
     lab.ask(master, "CLIENT", "PAUSE", 30000, "WRITE")
     reply = in_background(lambda: call("SET", key, "1"))
-    wait_until("a request in flight", lambda: is_blocked(lab, "set"))
+    # A stamped write begins by renewing the stamps' key.
+    wait_until("a request in flight", lambda: is_blocked(lab, "pexpire"))
     return reply, lambda: lab.ask(master, "CLIENT", "UNPAUSE")
 
 
