@@ -92,12 +92,11 @@ struct RedundancyTests {
     #expect(risk(layout).contains(advice))
   }
 
-  @Test(arguments: [(0, "Add a promotable replica"), (10, "the same replica-priority")])
-  func unequalPrioritiesAreAtRisk(priority: Int, advice: String) {
+  @Test(arguments: [0, 10]) func onlyPriorityZeroIsARisk(priority: Int) {
     var layout = layout("abc")
     layout.shards[0].replicas[0] = .init(
       address: NodeAddress(host: "b", port: 2), priority: priority, isInSync: true)
-    #expect(risk(layout).contains(advice))
+    #expect(priority == 0 ? risk(layout).contains("Add a promotable replica") : risk(layout) == "")
   }
 
   @Test func aReplicaIsInSyncOnlyIfItsMasterAgrees() {

@@ -32,8 +32,8 @@ enum Templates {
     #replicaof 10.0.0.1 6379
 
     # Reject writes (NOREPLICAS, which holdfastd retries) unless a replica has responded in the last 10 seconds. An
-    # isolated master then loses at most 10 seconds of writes, but writes also stop when the last replica fails, so this
-    # suits two or more replicas. After a failover, writes wait until a replica follows the new master, which
+    # isolated master then loses at most 10 seconds of writes, but writes also stop when the last replica fails, so set
+    # it to 0 with one replica. After a failover, writes wait until a replica follows the new master, which
     # failover.repointReplicas speeds up. Before Redis 6.2.7, scripts and SESSION.* ignore this setting.
     min-replicas-to-write 1
     min-replicas-max-lag 10
@@ -234,7 +234,7 @@ enum Templates {
     # A Redis Cluster or Valkey Cluster node as a session store. Use the same file on nine nodes, keep the nodes of each
     # shard on different hosts, and join them with:
     #   redis-cli --cluster create HOST:6379 ... --cluster-replicas 2
-    # Six nodes with one replica per master also fail over, but in-sync durability and min-replicas-to-write need two.
+    # Six nodes with one replica per master also fail over, but writes are unprotected while a shard lacks a node.
     # The memory, user and TLS sections of redis.conf.example apply here too.
 
     # Web hosts must reach this port. Other nodes also need the bus port, which is 10000 higher. Never expose either one to
