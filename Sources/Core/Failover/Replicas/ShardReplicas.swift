@@ -51,11 +51,10 @@ struct ShardReplicas: Sendable, Equatable {
     members = followers.map { follower in
       let node = probes.identity(of: follower)
       // A firewall that cuts this host and the master off can reject connections too.
-      // Redis never flags a node as failed once another has taken its address.
       let isRefusing = probes.result(at: follower.address) == .failed(.refused)
       let hasCrashed =
         hasOneCandidate
-        ? (isRefusing || follower.address == nil) && absent.isPromotionRuledOut(follower)
+        ? (isRefusing || Self.isReplaced(follower, probes)) && absent.isPromotionRuledOut(follower)
         : isRefusing
       var member = Member(
         address: follower.address, isPromotable: follower.allowsFailover,
@@ -80,6 +79,12 @@ struct ShardReplicas: Sendable, Equatable {
     members = replicas.map {
       Member(address: $0, isPromotable: true, isDown: false, isDetached: false)
     }
+  }
+
+  /// Whether another node has taken the replica's address. Redis never flags it as failed then.
+  private static func isReplaced(_ replica: ClusterMember, _ probes: ClusterProbes) -> Bool {
+    guard case .answered = probes.result(at: replica.address) else { return replica.address == nil }
+    return probes.identity(of: replica) == nil
   }
 
   /// Until a restarted replica has loaded its data, `INFO` shows a master without any history.
