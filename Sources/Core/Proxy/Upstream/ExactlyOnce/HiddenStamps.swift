@@ -9,6 +9,7 @@ struct HiddenStamps {
     "DBSIZE":
       "for k in ARGV[1]:gmatch('%S+') do if redis.pcall('EXISTS',k)==1 then r=r-1 end end return r",
     "SCAN": "for i=#r[2],1,-1 do if own(r[2][i]) then table.remove(r[2],i) end end return r",
+    "KEYS": "for i=#r,1,-1 do if own(r[i]) then table.remove(r,i) end end return r",
     "RANDOMKEY":
       "for i=1,100 do if not(r and own(r)) then return r end r=redis.call('RANDOMKEY') end",
   ].mapValues {
@@ -20,10 +21,11 @@ struct HiddenStamps {
 
   private let size = CommandTable.standard.find(named: "DBSIZE")
   private let scan = CommandTable.standard.find(named: "SCAN")
+  private let keys = CommandTable.standard.find(named: "KEYS")
   private let random = CommandTable.standard.find(named: "RANDOMKEY")
 
   @inline(__always) func applies(to index: CommandIndex) -> Bool {
-    index == size || index == scan || index == random
+    index == size || index == scan || index == keys || index == random
   }
 
   static func rewritten(_ name: String, _ arguments: RequestArguments, hiding keys: [StampSet])
