@@ -150,24 +150,27 @@ struct RepeatedCommandTests {
   private static func cut(
     _ failure: @escaping @Sendable (CutRig, UInt64) throws -> String?
   ) async throws {
-    try await Topology.withSingle { lab in
-      let node = lab.initialMaster
-      let relay = try Relay(to: node.endpoint)
-      defer { relay.stop() }
-      let daemon = try await Daemon.start(arguments: ["--redis", "\(relay.endpoint)"])
-      try await withDaemon(daemon) { daemon in
-        let (failures, answers) = try await LabThread.run {
-          let rig = try CutRig(node, relay, daemon)
-          var failures: [String] = []
-          for seed in Self.seeds(440) where failures.count < 5 {
-            let found = try TestRun.namingErrors(seed) { try failure(rig, seed) }
-            if let found { failures.append(found) }
+    // The default retries fewer commands.
+    for (replay, retriesMin) in [("standard", 50), ("strict", 10)] {
+      try await Topology.withSingle { lab in
+        let node = lab.initialMaster
+        let relay = try Relay(to: node.endpoint)
+        defer { relay.stop() }
+        let arguments = ["--redis", "\(relay.endpoint)"] + setting("replay=\(replay)")
+        try await withDaemon(await Daemon.start(arguments: arguments)) { daemon in
+          let (failures, answers) = try await LabThread.run {
+            let rig = try CutRig(node, relay, daemon)
+            var failures: [String] = []
+            for seed in Self.seeds(440) where failures.count < 5 {
+              let found = try TestRun.namingErrors(seed) { try failure(rig, seed) }
+              if let found { failures.append(found) }
+            }
+            return (failures, (rig.uncertain, rig.repeated))
           }
-          return (failures, (rig.uncertain, rig.repeated))
+          for failure in failures { Issue.record("\(replay): \(failure)") }
+          let isWhole = TestRun.seed == nil
+          #expect(!isWhole || (answers.0 > 50 && answers.1 > retriesMin), "\(replay): \(answers)")
         }
-        for failure in failures { Issue.record("\(failure)") }
-        let isWhole = TestRun.seed == nil
-        #expect(!isWhole || (answers.0 > 50 && answers.1 > 50), "\(answers)")
       }
     }
   }
