@@ -10,12 +10,12 @@ struct Deployment {
   /// Whether it has the settings that `holdfast init` writes, and two replicas per master.
   var isRecommended = true
 
-  static let defaultSettingsSuffix = ", default settings"
+  static let asynchronousSuffix = ", asynchronous"
   static let replicas = [7100, 7101].map { NodeAddress(host: "127.0.0.1", port: $0) }
 
   /// The end of a benchmark's name.
   var suffix: String {
-    (kind == .cluster ? ", cluster" : "") + (isRecommended ? "" : Self.defaultSettingsSuffix)
+    (kind == .cluster ? ", cluster" : "") + (isRecommended ? "" : Self.asynchronousSuffix)
   }
 
   var shardCount: Int { kind == .cluster ? 3 : 1 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Commands through a worker with one master and the default settings, without I/O.
+/// Commands through a worker with one master and asynchronous writes, without I/O.
 enum ProxyBenchmarks {
   static func all() throws -> [Benchmark] {
     var benchmarks: [Benchmark] = []
@@ -58,7 +58,7 @@ enum ProxyBenchmarks {
       answerBytes: (answer ?? reply).count)
     let count = load.clients * load.pipeline
     return Benchmark(
-      name: "\(command) 300 B, \(load.name)\(Deployment.defaultSettingsSuffix)",
+      name: "\(command) 300 B, \(load.name)\(Deployment.asynchronousSuffix)",
       batch: Work(count: count, byteCount: count * (request.count + reply.count))
     ) { try rig.turn() }
   }
