@@ -8,7 +8,8 @@ struct Script: Sendable {
   let digest: String
 
   static let all = [
-    Script(text: "return 1", digest: "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"),
+    // Not `return 1`, which the daemon's own checks load.
+    Script(text: "return 11", digest: "a3d7ac8b61b5b5f31433c8dcd2dd07312612f9a1"),
     Script(
       text: "return {KEYS[1], ARGV[1]}", digest: "d006f1a90249474274c76f5be725b8f5804a346b"),
     Script(
