@@ -21,7 +21,7 @@ public struct WebSessionError: Error, Sendable, Equatable, CustomStringConvertib
   /// The client's configuration has no namespace.
   public static let missingNamespace = Self(
     "The app has no namespace, so it would accept other apps' logins. Set "
-      + "HoldfastClient.Configuration.namespace to a name of its own, such as \"shop\", or to "
+      + "HoldfastClient.Configuration.namespace to a unique name, such as \"shop\", or to "
       + "\"-\" to keep the sessions of one existing app that had no name.")
   /// The namespace or the time of the switch to it is invalid.
   public static let invalidNamespace = Self(
