@@ -46,8 +46,14 @@ import Testing
       try await withDaemon(await Daemon.start(arguments: arguments)) { daemon in
         try await daemon.waitForLog(fix)
         let client = try await daemon.connect()
-        #expect(try await client.command("SET", "cart", "7") == .okay)
-        #expect(try await admin.command("EXISTS", "holdfast:stamps") == .integer(0))
+        /// Writes, and returns the stamp key's members. Only a stamp's counter has a colon.
+        func write() async throws -> [String] {
+          #expect(try await client.command("SET", "cart", "7") == .okay)
+          let members = try await admin.command("ZRANGE", "holdfast:stamps", "0", "-1")
+          return members.elements?.compactMap(\.text) ?? []
+        }
+        try await eventually("a registration for the time marks") { try await !write().isEmpty }
+        #expect(try await !write().contains { $0.contains(":") })
         let refusal = try await client.command("SESSION.CREATE", "{}")
         #expect(refusal.errorWord == "DENIED" && "\(refusal)".contains(fix))
         #expect(try await client.command("SESSION.DESTROY", id).elements?.first == .integer(1))
@@ -57,7 +63,7 @@ import Testing
           guard try await client.command("SESSION.CREATE", "{}").errorWord == nil else {
             return false
           }
-          return try await admin.command("EXISTS", "holdfast:stamps") == .integer(1)
+          return try await write().contains { $0.contains(":") }
         }
       }
     }

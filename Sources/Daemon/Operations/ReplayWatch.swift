@@ -36,7 +36,7 @@ package final class ReplayWatch: Sendable {
     -> GatewayConfiguration
   {
     var configuration = configuration
-    if !trust.allowsStamps { configuration.proxy.isExactlyOnce = false }
+    configuration.proxy.areStampsSuspended = !trust.allowsStamps
     configuration.proxy.newSessionRefusal = trust.sessionRefusal
     return configuration
   }

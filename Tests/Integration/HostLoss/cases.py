@@ -49,6 +49,7 @@ def _starts(plain: Setup) -> Iterator[tuple[str, Case]]:
     yield "late master after a shutdown", Case(partial(two_hosts, late=0, is_clean=True), timed)
     yield "late master after a power cut", Case(partial(two_hosts, late=0), timed)
     yield "lost tail, TLS", Case(guarded_starts.lost_tail, replace(timed, uses_tls=True))
+    yield "lost tail, unverified ACL", Case(partial(guarded_starts.lost_tail, is_acl_verified=False), timed)
     for name, is_clean in ("restart", True), ("crash", False):
         yield f"broken link and {name}", Case(
             partial(broken_link, is_clean=is_clean), replace(timed, replicas=1), NO_DURABILITY)
@@ -202,7 +203,7 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "paused daemon", Case(exactly_once.paused_daemon, plain)
     for name, is_in_flight in ("during", True), ("after", False):
         yield f"discarded version {name} a failover", Case(
-            partial(exactly_once.discarded_version, is_in_flight=is_in_flight), plain)
+            partial(exactly_once.discarded_version, is_in_flight=is_in_flight), replace(plain, uses_acls=True))
     yield "discarded job", Case(exactly_once.discarded_job, plain)
     for name, check, symptom in (("discarded increment", exactly_once.discarded_increment, NOT_RESENT),
                                  ("unanswered DEL", exactly_once.unanswered_delete, LOCKED_TWICE),
@@ -231,6 +232,7 @@ QUICK = (
     "cluster: guarded crash and restart, busy disk",
     "sentinel: guarded start, late replica after a shutdown",
     "cluster: guarded start, lost tail, TLS",
+    "sentinel: guarded start, lost tail, unverified ACL",
     "sentinel: false alarms",
     "cluster: false alarms, asynchronous",
     "sentinel: partition, asynchronous",
@@ -278,5 +280,6 @@ QUICK = (
     "sentinel: lost replica",
     "sentinel: lost master, TLS and ACLs",
     "sentinel: discarded job",
+    "sentinel: discarded version after a failover",
     "sentinel: control, discarded increment without exactly-once writes",
 )

@@ -67,8 +67,12 @@ def two_hosts_return(lab: HostLab, settings: list[str], late: int, is_clean: boo
     return symptoms | site.symptoms()
 
 
-def lost_tail(lab: HostLab, settings: list[str]) -> Symptoms:
+def lost_tail(lab: HostLab, settings: list[str], is_acl_verified: bool = True) -> Symptoms:
     """Only the third host's disk has the last sessions, which have no stamps. They are in a snapshot there."""
+    if not is_acl_verified:
+        # The daemon then suspends its stamps for good. Otherwise it does so only until the nodes have answered.
+        for node in lab.nodes:
+            node.ask("ACL", "SETUSER", "holdfast", "-acl|dryrun")
     site = Site(lab, settings)
     sizes = {path: path.stat().st_size for node in lab.nodes if node.host != SERVER_HOSTS[2]
              for path in lab.directory_of(node).glob("appendonlydir/*.aof")}

@@ -284,7 +284,7 @@ extension Upstream {
       && facts.retryReply.isExact(
         within: configuration.waitMilliseconds + configuration.commandTimeoutMilliseconds,
         unixMilliseconds: context.host.wallClockMicroseconds() / 1000)
-    if configuration.isExactlyOnce, stampState.isSupported, facts.isWrite,
+    if configuration.stampsWrites, stampState.isSupported, facts.isWrite,
       clients[facts.client]?.durability.isReplicated == true,
       !(hasExactRetry && facts.retryReply.isOfExpiry)
     {

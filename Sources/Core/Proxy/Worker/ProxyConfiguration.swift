@@ -55,6 +55,10 @@ public struct ProxyConfiguration: Sendable {
   package var minReplicas: Int?
   /// Whether replicated writes carry a stamp, so that a failover does not leave them uncertain.
   package var isExactlyOnce = false
+  /// Whether a node may skip transactions at a restart, so that a stamp would endanger its write.
+  /// The other parts of ``isExactlyOnce`` continue: the guard's time marks and the version check.
+  package var areStampsSuspended = false
+  var stampsWrites: Bool { isExactlyOnce && !areStampsSuspended }
   /// With fewer replicas, writes with the configured durability are not sent.
   package var replicasNeededToWrite: Int? { WritePolicy(self).isInSync ? minReplicas : 0 }
   /// Why `SESSION.CREATE` and `SESSION.IMPORT` are refused; nil if they are not.

@@ -199,7 +199,7 @@ extension Worker {
       case .handshake(let handshake):
         handshake.unsent.removeFirst(handshake.unsent.withUnsafeBytes { write(link.id, $0) })
         if !handshake.unsent.isEmpty { link.isWritable = false }
-      case .ready where configuration.isExactlyOnce || link.wire != nil:
+      case .ready where configuration.stampsWrites || link.wire != nil:
         link.isWritable = link.upstream.envelopes.flush(link) { write(link.id, $0) }
         link.wasFlushed = link.isWritable && link.queue.unsentBytes == 0
       case .ready:

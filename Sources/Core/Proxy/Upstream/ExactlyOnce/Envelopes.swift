@@ -69,7 +69,7 @@ struct Envelopes: UpstreamComponent {
       }
       guard link.queue.unsentBytes > 0, !mustAwaitReplies(link, wire) else { return true }
       wire.bareByteCount = link.queue.unsentBytes
-      guard configuration.isExactlyOnce else { continue }
+      guard configuration.stampsWrites else { continue }
       if link.isShared {
         wrapWrites(link, wire)
       } else {
