@@ -226,13 +226,11 @@ let package = Package(
     .executable(name: "holdfastd", targets: ["holdfastd"]),
     .executable(name: "holdfast", targets: ["holdfast"]),
     .executable(name: "holdfast-lab", targets: ["holdfast-lab"]),
-    .library(name: "Failover", targets: ["Failover"]),
     .library(name: "HoldfastClient", targets: ["HoldfastClient"]),
     .library(name: "HoldfastClientCodable", targets: ["HoldfastClientCodable"]),
     .library(name: "HoldfastHummingbird", targets: ["HoldfastHummingbird"]),
     .library(name: "HoldfastObservability", targets: ["HoldfastObservability"]),
     .library(name: "RESP", targets: ["RESP"]),
-    .library(name: "Proxy", targets: ["Proxy"]),
   ],
   // Their dependencies are built only if an app enables the trait, and never for the daemon.
   traits: [

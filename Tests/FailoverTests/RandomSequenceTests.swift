@@ -92,11 +92,11 @@ private struct RandomRun {
       if case .busy = failure {} else { lastIdentity[address] = nil }
     case .sentinelPolled, .announced: wasWordHeard = true
     case .sentinelFailed, .subscribed, .subscriptionLost, .nodeClosed, .linkReported, .waitChanged,
-      .tick:
+      .hostLoss, .nodeSpeeds, .failoverAccepted, .tick:
       break
     }
     for action in actions {
-      if case .probe(let address) = action, !outstanding.insert(address).inserted {
+      if case .probe(let address, _) = action, !outstanding.insert(address).inserted {
         return "two probes of \(address) at once"
       }
       if case .watchSentinels(let watched) = action {
@@ -132,7 +132,7 @@ private struct RandomRun {
       return old.remove(address) != nil
     case .sentinelPolled(let poll): return old.remove(poll.address) != nil
     case .sentinelFailed, .subscribed, .subscriptionLost, .nodeClosed, .announced, .waitChanged,
-      .tick:
+      .hostLoss, .nodeSpeeds, .failoverAccepted, .tick:
       return false
     }
   }

@@ -125,7 +125,8 @@ import Testing
     (driver.nodes[Driver.a], driver.nodes[c]) = (.says(master), .says(node))
     for _ in 0..<2 {
       driver.pass(100)
-      driver.send(.linkReported(LinkReport(generation: driver.view.generation, request: .replicas)))
+      driver.send(
+        .linkReported(LinkReport(generation: driver.view.generation, event: .replicasWanted)))
     }
     driver.pass(2000)
     return driver
@@ -184,7 +185,7 @@ import Testing
       for _ in 0..<2 {
         driver.pass(100)
         driver.send(
-          .linkReported(LinkReport(generation: driver.view.generation, request: .replicas)))
+          .linkReported(LinkReport(generation: driver.view.generation, event: .replicasWanted)))
       }
       driver.pass(2000)
       #expect(inSync(driver, [b: 10, c: 9])?.missing.count == 1, "it was repointed")

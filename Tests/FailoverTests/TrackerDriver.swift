@@ -69,29 +69,25 @@ struct TrackerDriver {
 
   /// Sends an event and answers every probe that follows from it, as the nodes would.
   mutating func send(_ event: TrackerEvent) {
-    perform(tracker.process(.observed(event), nowMilliseconds: now))
+    perform(tracker.handle(event, nowMilliseconds: now))
   }
 
-  mutating func send(hostLoss event: HostLossEvent) {
-    perform(tracker.process(.hostLoss(event), nowMilliseconds: now))
-  }
+  mutating func send(hostLoss event: HostLossEvent) { send(.hostLoss(event)) }
 
-  mutating func send(speeds: NodeSpeeds) {
-    perform(tracker.process(.nodeSpeeds(speeds), nowMilliseconds: now))
-  }
+  mutating func send(speeds: NodeSpeeds) { send(.nodeSpeeds(speeds)) }
 
-  private mutating func perform(_ actions: [MonitorAction]) {
+  private mutating func perform(_ actions: [TrackerAction]) {
     var due = collect(actions)
     var rounds = 0
     while !due.isEmpty, rounds < 100 {
       rounds += 1
       now += 1
-      due += collect(tracker.process(.observed(answer(due.removeFirst())), nowMilliseconds: now))
+      due += collect(tracker.handle(answer(due.removeFirst()), nowMilliseconds: now))
     }
   }
 
   /// Carries actions out but for the probes, which it returns.
-  private mutating func collect(_ actions: [MonitorAction]) -> [NodeAddress] {
+  private mutating func collect(_ actions: [TrackerAction]) -> [NodeAddress] {
     var due: [NodeAddress] = []
     for action in actions {
       switch action {

@@ -12,7 +12,7 @@ import Testing
 
   private func request(_ driver: inout TrackerDriver) {
     driver.send(
-      .linkReported(LinkReport(generation: driver.view.generation, request: .confirmation)))
+      .linkReported(LinkReport(generation: driver.view.generation, event: .confirmationWanted)))
   }
 
   @Test func aMajorityCountsFromTheRequestAndRoutinePollsPublishNothing() {

@@ -77,7 +77,7 @@ final class SentinelFuzz {
     TrackerTranscript.record(actions, at: now)
     for action in actions {
       switch action {
-      case .probe(let address):
+      case .probe(let address, _):
         probes.append(address)
         if probes.count > 1000 { problems.append("1000 probes are wanted") }
       case .publish(let view):
@@ -94,7 +94,7 @@ final class SentinelFuzz {
         if addresses.isEmpty || addresses.count > 36 {
           problems.append("\(addresses.count) sentinels are to be watched")
         }
-      case .pollSentinel, .failOver, .setPace: break
+      case .pollSentinel, .failOver, .setPace, .repoint, .queryLink: break
       }
     }
   }

@@ -46,7 +46,9 @@ import Testing
   }
 
   @Test func behindAFixedAddressAWriteWaitsBrieflyAndNeverFails() {
-    let shard = InSyncShard(replicas: [1]) { $0.knowsReplicas = false }
+    let shard = InSyncShard(replicas: [1]) {
+      ($0.durability, $0.knowsReplicas) = (.replicated(.connected, timeoutMilliseconds: 300), false)
+    }
     var view = shard.rig.worker.view
     (view.roster, view.availableReplicaCount, view.replicaCount) = (nil, nil, 1)
     shard.rig.worker.masterChanged(view, nowMilliseconds: shard.rig.now)

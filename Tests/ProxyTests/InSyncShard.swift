@@ -19,8 +19,8 @@ final class InSyncShard {
   ) {
     (self.ports, acknowledging) = (ports, Set(ports))
     rig = Rig.serving(redis.server) {
-      $0.durability = .replicated(.all, timeoutMilliseconds: 300)
-      ($0.usesInSyncSet, $0.minReplicas, $0.waitMilliseconds) = (true, minReplicas, 3000)
+      $0.durability = .replicated(.inSync, timeoutMilliseconds: 300)
+      ($0.minReplicas, $0.waitMilliseconds) = (minReplicas, 3000)
       change(&$0)
     }
     client = rig.connect()

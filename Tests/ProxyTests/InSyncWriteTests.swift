@@ -11,7 +11,7 @@ import Testing
   @Test func aWriteOutlastsItsTimeoutWhileAReplicaLeavesTheSet() {
     let shard = InSyncShard(replicas: [1, 2])
     var requests = 0
-    shard.rig.onReport = { if $0.request == .replicas { requests += 1 } }
+    shard.rig.onReport = { if $0.event == .replicasWanted { requests += 1 } }
     shard.acknowledging = [1]
     #expect(shard.send("SET a 1", for: 2000).isEmpty)
     #expect((3...6).contains(requests), "requests for a fresh view back off")

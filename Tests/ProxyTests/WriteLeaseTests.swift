@@ -32,7 +32,7 @@ import Testing
       }
       client = rig.connect()
       rig.onReport = { [unowned self] report in
-        guard report.request == .confirmation else { return }
+        guard report.event == .confirmationWanted else { return }
         (requestCount, requestedAt) = (requestCount + 1, rig.now)
       }
       let members = priorities.map { port, priority in

@@ -27,16 +27,29 @@ public enum LinkEvent: Hashable, Sendable {
   /// The worker was stalled (a stopped process, an overloaded host) and may have missed a failover.
   /// It repeats the report until it gets a newer view.
   case stoodStill(isRepeated: Bool)
-
   /// The worker's event loop did not run for a while: it was idle or briefly stalled. It asks for a
   /// view that includes everything the sentinels have sent so far.
   case wasQuiet
+  /// Writes wait for a replica, so the view of the replicas may be outdated.
+  case replicasWanted
+  /// No replica renews the write lease, so the sentinels must confirm the master.
+  case confirmationWanted
 
   /// A thread that runs later than this counts as stalled. Busy hosts cause shorter delays.
   public static let standstillMilliseconds: Int64 = 500
   /// The idle time after which a worker reports ``wasQuiet``. A failover takes longer than this
   /// from its announcement to the promotion.
   public static let quietMilliseconds: Int64 = 120
+
+  /// Whether the event casts doubt on the master.
+  var isFailure: Bool {
+    switch self {
+    case .ready, .stoodStill, .wasQuiet, .replicasWanted, .confirmationWanted: false
+    case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,
+      .authenticationFailed, .tlsFailed:
+      true
+    }
+  }
 }
 
 /// A link event with the generation that the link belonged to.
@@ -45,21 +58,6 @@ public struct LinkReport: Hashable, Sendable {
   public var generation: UInt64
   /// What was seen.
   public var event: LinkEvent
-  /// What the worker asks for. These are not events, because a new case in ``LinkEvent`` would
-  /// break exhaustive switches.
-  package private(set) var request: Request?
-
-  package enum Request: Hashable, Sendable {
-    /// Writes wait for a replica, so the view of the replicas may be outdated.
-    case replicas
-    /// No replica renews the write lease, so the sentinels must confirm the master.
-    case confirmation
-  }
-
-  package init(generation: UInt64, request: Request) {
-    self.init(generation: generation, event: .ready)
-    self.request = request
-  }
 
   /// Creates a report.
   public init(generation: UInt64, event: LinkEvent) {

@@ -24,6 +24,11 @@ public enum TrackerEvent: Sendable, Equatable {
   case waitChanged(milliseconds: Int64)
   /// A worker observed something on a link.
   case linkReported(LinkReport)
+  case hostLoss(HostLossEvent)
+  /// Sent only if slow nodes are avoided.
+  case nodeSpeeds(NodeSpeeds)
+  /// This sentinel accepted the `SENTINEL FAILOVER` that this host sent at this time.
+  case failoverAccepted(by: NodeAddress, sentAt: Int64)
   /// Time has passed. Due every ``PollPace/busyTickMilliseconds`` during an incident, and otherwise
   /// at least every 2 seconds.
   case tick
@@ -45,13 +50,20 @@ public enum PollPace: Sendable, Equatable {
 /// An output of a tracker, for its caller to perform.
 public enum TrackerAction: Sendable, Equatable {
   /// Ask this node for `INFO replication` and its `run_id`. Exactly one `nodeProbed` or
-  /// `nodeFailed` must follow, bounded by the probe timeout.
-  case probe(NodeAddress)
+  /// `nodeFailed` must follow, bounded by the probe timeout. `isForeign` means that the process
+  /// which last answered is not the one that the sentinels monitor.
+  case probe(NodeAddress, isForeign: Bool = false)
   /// Poll this sentinel, optionally with its lists of sentinels and replicas. If a poll is in
   /// flight, this one follows it.
   case pollSentinel(NodeAddress, withLists: Bool)
   /// Request a failover from this sentinel, if it has that MYID and still reports that master.
-  case failOver(at: NodeAddress, id: String, from: NodeAddress)
+  ///
+  /// `interchangeableReplicas` are the candidates for promotion if their offsets are equal.
+  /// Otherwise it is empty, because the leader must be able to read the offsets before it selects.
+  case failOver(
+    at: NodeAddress, id: String, from: NodeAddress, interchangeableReplicas: [NodeAddress] = [])
+  case repoint(Repointing)
+  case queryLink(LinkQuery)
   /// Send ticks at this pace.
   case setPace(PollPace)
   /// Publish this view to the workers.
@@ -70,149 +82,8 @@ public protocol Tracker: Sendable {
   var view: MasterView { get }
   /// A snapshot for operators.
   var status: TrackerStatus { get }
+  /// The master to hold until an event changes this value.
+  var hold: MasterHold? { get }
   /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
   mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction]
-}
-
-/// A snapshot of what a tracker knows.
-public struct TrackerStatus: Sendable, Equatable {
-  /// One watched sentinel.
-  public struct Sentinel: Sendable, Equatable {
-    /// Where it is watched.
-    public var address: NodeAddress
-    /// Its MYID, once known.
-    public var id: String?
-    /// Whether it answered the last poll.
-    public var isReachable: Bool
-    /// The master that it reports.
-    public var master: NodeAddress?
-    /// The config epoch that it reports.
-    public var configEpoch: UInt64?
-    /// What it thinks of that master.
-    public var opinion: Opinion?
-    /// Why it did not answer the last poll.
-    public var failure: String?
-    /// Whether its events reach this host.
-    public var isHeard: Bool
-    /// Whether this seed was replaced: it used to answer, and the others no longer list it.
-    public var isForgotten: Bool
-    /// Whether it monitors another deployment with the same master name.
-    public var isStranger: Bool
-    /// See ``VoteOnlySentinel``.
-    package var restriction = QuorumRestriction.lifted
-    /// The known names of the sentinel's host.
-    var hosts: Set<String>
-
-    var isVoteOnly: Bool { restriction.isVoteOnly }
-
-    /// What a sentinel thinks of a master.
-    public enum Opinion: String, Sendable, Equatable {
-      /// The master answers.
-      case up
-      /// The master is silent, but `down-after-milliseconds` has not expired yet.
-      case silent = "silent, not down yet"
-      /// This sentinel has marked the master as down (`+sdown`).
-      case down
-      /// A quorum agrees that it is down (`+odown`).
-      case quorumDown = "down for a quorum"
-      /// This sentinel leads a failover of it.
-      case leads = "leads a failover"
-      /// This sentinel is in TILT mode and decides nothing for 30 seconds.
-      case tilted = "nothing, in TILT"
-    }
-
-    /// Creates an entry.
-    public init(
-      address: NodeAddress, id: String?, isReachable: Bool, master: NodeAddress?,
-      configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil,
-      isHeard: Bool = false, isForgotten: Bool = false, isStranger: Bool = false
-    ) {
-      hosts = [address.host]
-      self.isStranger = isStranger
-      self.isHeard = isHeard
-      self.isForgotten = isForgotten
-      self.opinion = opinion
-      self.failure = failure
-      self.address = address
-      self.id = id
-      self.isReachable = isReachable
-      self.master = master
-      self.configEpoch = configEpoch
-    }
-  }
-
-  /// The last published view.
-  public var view: MasterView
-  /// The master's config epoch; 0 without sentinels.
-  public var configEpoch: UInt64
-  /// All watched sentinels; empty for a fixed node.
-  public var sentinels: [Sentinel]
-  /// Distinct sentinels (by MYID) that answered their last poll.
-  public var sentinelsReachable: Int
-  /// Distinct known sentinels, including seeds that have never answered.
-  public var sentinelsKnown: Int
-  /// Replicas of the master as last reported.
-  public var replicas: [ReplicaRecord]
-  /// The number of fast failovers that this host has requested.
-  public var failoversHastened: Int
-  /// Whether maintenance mode suspends fast failover. Checked only if fast failover is enabled.
-  public var isMaintained: Bool
-
-  /// The shards of a cluster; nil with Sentinel or a fixed node.
-  package var cluster: ClusterStatus?
-  /// Nil for a fixed node.
-  package var layout: ServerLayout?
-  var outageCause: OutageCause?
-  /// The last master of each shard, even if it is down.
-  package var seenMasters: [SeenMaster] = []
-  /// The accumulated downtime.
-  public var availability = Availability()
-  /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.
-  /// Zero for a fixed node.
-  package var sentinelsNeeded = 0
-  /// The longest `down-after-milliseconds` that a sentinel reports; nil if none is known.
-  package var downAfterMilliseconds: Int64?
-  /// Whether ``replicas`` are those of the master in use: right after a failover no sentinel lists
-  /// them yet.
-  public var areReplicasKnown = true
-  /// The master's replication offset in bytes at its last probe; nil if there is no master.
-  public var masterOffset: UInt64?
-  /// What must happen before requests resume; nil if they are served or it is unknown.
-  public var awaited: String?
-  /// Why the master could not be replaced if it failed now; nil if no obstacle is known.
-  public var risk: String?
-  /// When requests start to fail immediately because failover is impossible, in milliseconds of the
-  /// monotonic clock; nil if they keep waiting.
-  public var givesUpMilliseconds: Int64?
-  /// When the last probe that verified the master was started, on the same clock.
-  public var verifiedMilliseconds: Int64?
-  /// When the master was adopted, on the same clock.
-  public var masterSinceMilliseconds: Int64?
-
-  /// The sentinels that may be asked for a failover, in an order that all hosts share.
-  ///
-  /// Excludes foreign sentinels, and those with an outdated epoch after losing their configuration
-  /// file: the others would not accept their failover.
-  public var sentinelsToCommand: [Sentinel] {
-    let answering = sentinels.filter { $0.isReachable && !$0.isStranger }
-    let newest = answering.compactMap(\.configEpoch).max()
-    return answering.filter { $0.configEpoch == newest }
-      .sorted { $0.id ?? "~" < $1.id ?? "~" }
-  }
-
-  /// Creates a snapshot.
-  public init(
-    view: MasterView = .initial, configEpoch: UInt64 = 0, sentinels: [Sentinel] = [],
-    sentinelsReachable: Int = 0, sentinelsKnown: Int = 0, replicas: [ReplicaRecord] = [],
-    failoversHastened: Int = 0, isMaintained: Bool = false
-  ) {
-    self.view = view
-    self.configEpoch = configEpoch
-    self.sentinels = sentinels
-    self.sentinelsReachable = sentinelsReachable
-    self.sentinelsKnown = sentinelsKnown
-    self.replicas = replicas
-    self.failoversHastened = failoversHastened
-    self.isMaintained = isMaintained
-  }
 }

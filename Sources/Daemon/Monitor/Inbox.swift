@@ -11,10 +11,6 @@ final class Inbox: Sendable {
   enum Item: Sendable {
     case event(TrackerEvent)
     case note(TrackerNote)
-    /// This sentinel accepted the `SENTINEL FAILOVER` that was sent at this time.
-    case failoverAccepted(by: NodeAddress, sentAt: Int64)
-    case hostLoss(HostLossEvent)
-    case nodeSpeeds(NodeSpeeds)
     case cluster(ClusterEvent)
     case clusterNote(ClusterNote)
     /// `CLUSTER FAILOVER` is about to be sent to this replica.
@@ -42,8 +38,8 @@ final class Inbox: Sendable {
   func post(_ item: Item) {
     state.withLock { state in
       switch item {
-      case .event(.announced), .note, .failoverAccepted, .clusterNote, .switchoverRequested,
-        .hostLoss(.silent):
+      case .event(.announced), .event(.failoverAccepted), .event(.hostLoss(.silent)), .note,
+        .clusterNote, .switchoverRequested:
         if state.items.count < Self.droppableMax { state.items.append(item) }
       case .event(.linkReported(let report)):
         guard state.items.count < Self.droppableMax, state.reports.insert(report).inserted else {
@@ -59,7 +55,7 @@ final class Inbox: Sendable {
         state.hasTick = true
       case .event(.sentinelPolled), .event(.sentinelFailed), .event(.subscribed),
         .event(.subscriptionLost), .event(.nodeProbed), .event(.nodeFailed), .event(.nodeClosed),
-        .event(.waitChanged), .cluster, .hostLoss, .nodeSpeeds:
+        .event(.waitChanged), .event(.hostLoss), .event(.nodeSpeeds), .cluster:
         state.items.append(item)
       }
     }

@@ -30,7 +30,7 @@ struct MonitorLoop: ControlLoop {
   private let onView: @Sendable (MasterView) -> Void
   private let onNote: @Sendable (TrackerNote) -> Void
   private let onTimeline: @Sendable (FailoverTimeline) -> Void
-  private var tracker: any MonitorTracker
+  private var tracker: any Tracker
   private var availability = Availability()
   private var sentinels: [NodeAddress: Sentinel] = [:]
   private var nodes: [NodeAddress: Node] = [:]
@@ -41,7 +41,7 @@ struct MonitorLoop: ControlLoop {
   private let stableTickMilliseconds: Int64
 
   init(
-    tracker: any MonitorTracker, intervals: PollIntervals,
+    tracker: any Tracker, intervals: PollIntervals,
     configuration: MonitorConfiguration, group: any EventLoopGroup, inbox: Inbox,
     onView: @escaping @Sendable (MasterView) -> Void,
     onNote: @escaping @Sendable (TrackerNote) -> Void,
@@ -62,7 +62,7 @@ struct MonitorLoop: ControlLoop {
 
   /// A copy of the tracker. Building the status costs more than the copy, so it happens on demand.
   struct Snapshot: StatusSource {
-    fileprivate let tracker: any MonitorTracker
+    fileprivate let tracker: any Tracker
     fileprivate let availability: Availability
 
     var status: TrackerStatus {
@@ -101,17 +101,13 @@ struct MonitorLoop: ControlLoop {
     let now = TopologyMonitor.nowMilliseconds
     switch item {
     case .note(let note): onNote(note)
-    case .failoverAccepted(let sentinel, let sentAt):
-      guard configuration.repointsReplicas else { return }
-      handle(.failoverAccepted(by: sentinel, sentAt: sentAt), now, &tasks)
-    case .hostLoss(let event): handle(.hostLoss(event), now, &tasks)
-    case .nodeSpeeds(let speeds): handle(.nodeSpeeds(speeds), now, &tasks)
+    case .event(.failoverAccepted) where !configuration.repointsReplicas: break
     case .cluster, .clusterNote, .switchoverRequested: break
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {
         listed.update(from: poll)
       }
-      handle(.observed(event), now, &tasks)
+      handle(event, now, &tasks)
       if event == .tick { onTick(now) }
     }
   }
@@ -138,16 +134,16 @@ struct MonitorLoop: ControlLoop {
   }
 
   private mutating func handle(
-    _ event: MonitorEvent, _ now: Int64, _ tasks: inout DiscardingTaskGroup
+    _ event: TrackerEvent, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
-    let actions = tracker.process(event, nowMilliseconds: now)
+    let actions = tracker.handle(event, nowMilliseconds: now)
     // Timelines precede the view, so that lost logouts are enforced before requests resume.
     for case .timeline(let timeline) in actions { onTimeline(timeline) }
     for action in actions { perform(action, now, &tasks) }
   }
 
   private mutating func perform(
-    _ action: MonitorAction, _ now: Int64, _ tasks: inout DiscardingTaskGroup
+    _ action: TrackerAction, _ now: Int64, _ tasks: inout DiscardingTaskGroup
   ) {
     switch action {
     case .probe(let address, let isForeign): probe(address, isForeign: isForeign, now, &tasks)

@@ -56,7 +56,7 @@ package final class TopologyMonitor: Sendable {
 
   private func watch(on eventLoop: any EventLoop) async {
     let intervals = PollIntervals(configuration.timings)
-    let tracker: any MonitorTracker
+    let tracker: any Tracker
     switch configuration.mode {
     case .sentinels(let seeds, let masterName):
       tracker = configuration.sentinelTracker(seeds: seeds, masterName: masterName, intervals)
@@ -116,7 +116,7 @@ package final class TopologyMonitor: Sendable {
   /// Reports what a worker observed on a link. Callable from any thread; never blocks.
   package func report(_ report: LinkReport) {
     // Trackers ignore this event, and every link sends it after each failover.
-    guard report.event != .ready || report.request != nil else { return }
+    guard report.event != .ready else { return }
     guard report.event == .wasQuiet else { return inbox.post(.linkReported(report)) }
     barrier.raise()
   }

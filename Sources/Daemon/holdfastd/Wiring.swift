@@ -79,8 +79,10 @@ struct Wiring {
   ) throws -> ProxyConfiguration {
     var proxy = settings.gateway.proxy
     proxy.port = settings.tcp.address?.port ?? 0
-    proxy.durability = durability(settings.durability)
-    proxy.usesInSyncSet = [.inSync, .connected].contains(settings.durability.replicas)
+    if settings.durability.mode == .replicated {
+      proxy.durability = .replicated(
+        settings.durability.replicas, timeoutMilliseconds: settings.durability.timeoutMilliseconds)
+    }
     proxy.isExactlyOnce = settings.durability.exactlyOnce
     proxy.minReplicas = settings.durability.minReplicas
     proxy.knowsReplicas = settings.redis.address == nil
@@ -102,13 +104,6 @@ struct Wiring {
     proxy.opened = allowed(settings.commands)
     proxy.access = try AccessWiring.policy(settings.access)
     return proxy.part(ofWorkers: settings.gateway.workerCount)
-  }
-
-  private static func durability(_ settings: Settings.Durability) -> Durability {
-    guard settings.mode == .replicated else { return .async }
-    let replicas: Durability.Replicas =
-      if case .count(let count) = settings.replicas { .count(count) } else { .all }
-    return .replicated(replicas, timeoutMilliseconds: settings.timeoutMilliseconds)
   }
 
   /// Sets the password that each listener requires.

@@ -186,7 +186,8 @@ import Testing
 
   private mutating func awaitReplicas(answering: [Int] = [1, 2, 3]) {
     driver.now += 100
-    driver.send(.linkReported(LinkReport(generation: driver.view.generation, request: .replicas)))
+    driver.send(
+      .linkReported(LinkReport(generation: driver.view.generation, event: .replicasWanted)))
     for number in answering { driver.poll(number, names: Self.a, replicas: Self.replicas) }
   }
 

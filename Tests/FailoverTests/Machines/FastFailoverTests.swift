@@ -26,7 +26,7 @@ import Testing
   @Test mutating func theThirdRefusalRequestsOneFailover() {
     let requests = fail(6)
     #expect(requests == [3])
-    let request = MonitorAction.failOver(
+    let request = TrackerAction.failOver(
       at: sentinelAddresses[0], id: "id-0", from: nodeA, interchangeableReplicas: [nodeB])
     #expect(effects.actions.first == request)
   }

@@ -8,7 +8,7 @@ import Testing
     var (input, scheduler, effects) = (TrackerInput.serving(), Scheduler(), Effects())
     for address in sentinelAddresses { input.sentinels.subscribed(address, id: nil, &effects) }
     input.sentinels.markPolled(sentinelAddresses, at: input.now)
-    func step(isUrgent: Bool = false) -> [MonitorAction] {
+    func step(isUrgent: Bool = false) -> [TrackerAction] {
       var effects = Effects()
       if isUrgent { effects.becomeUrgent() }
       scheduler.updatePace(input, &effects)
@@ -16,7 +16,7 @@ import Testing
       return effects.actions
     }
     #expect(step() == [.setPace(.stable)])
-    let polls = sentinelAddresses.map { MonitorAction.pollSentinel($0, withLists: false) }
+    let polls = sentinelAddresses.map { TrackerAction.pollSentinel($0, withLists: false) }
     #expect(step(isUrgent: true) == [.setPace(.urgent)] + polls)
     input.now += input.configuration.urgentMilliseconds
     #expect(step() == [.setPace(.stable)])

@@ -89,8 +89,8 @@ final class RepointingSimulation {
   /// `holdfast switchover` on a host.
   func switchOver(from host: Int = 0, at sentinel: Int = 0) {
     guard startFailover(at: sentinel) else { return }
-    let event = MonitorEvent.failoverAccepted(by: sentinels[sentinel].address, sentAt: now)
-    _ = hosts[host].process(event, nowMilliseconds: now)
+    let event = TrackerEvent.failoverAccepted(by: sentinels[sentinel].address, sentAt: now)
+    _ = hosts[host].handle(event, nowMilliseconds: now)
   }
 
   func kill(_ node: Int) {
@@ -123,27 +123,25 @@ final class RepointingSimulation {
   }
 
   private func handle(_ event: TrackerEvent, on host: Int) {
-    let actions = hosts[host].process(.observed(event), nowMilliseconds: now)
-    for action in actions.compactMap(TrackerAction.init) {
-      after(10) { [unowned self] in perform(action, on: host) }
-    }
+    let actions = hosts[host].handle(event, nowMilliseconds: now)
+    for action in actions { after(10) { [unowned self] in perform(action, on: host) } }
     for case .repoint(let repointing) in actions { perform(repointing, trusting: hosts[host].view) }
   }
 
   private func perform(_ action: TrackerAction, on host: Int) {
     switch action {
-    case .probe(let address):
+    case .probe(let address, _):
       let identity = redis.identity(SimulatedRedis.index(address))
       handle(identity.map { .nodeProbed(address, $0) } ?? .nodeFailed(address, .refused), on: host)
     case .pollSentinel(let address, _):
       guard let index = sentinels.firstIndex(where: { $0.address == address }) else { return }
       handle(poll(index), on: host)
-    case .failOver(let address, _, let master):
+    case .failOver(let address, _, let master, _):
       guard let index = sentinels.firstIndex(where: { $0.address == address }),
         sentinels[index].reportedMaster == SimulatedRedis.index(master)
       else { return }
       switchOver(from: host, at: index)
-    case .setPace, .publish, .note, .timeline, .watchSentinels: break
+    case .setPace, .publish, .note, .timeline, .watchSentinels, .repoint, .queryLink: break
     }
   }
 

@@ -228,11 +228,12 @@ extension ProxyConfiguration {
     durability =
       switch settings.durability {
       case .async: .async
-      case .allReplicas, .inSync: .replicated(.all, timeoutMilliseconds: timeout)
+      case .allReplicas: .replicated(.all, timeoutMilliseconds: timeout)
+      case .inSync: .replicated(.inSync, timeoutMilliseconds: timeout)
       case .oneReplica: .replicated(.count(1), timeoutMilliseconds: timeout)
       }
     if case .inSync(let count) = settings.durability {
-      (usesInSyncSet, minReplicas) = (true, settings.derivesDurability ? nil : count)
+      minReplicas = settings.derivesDurability ? nil : count
     }
     guard settings.rewrites != .none else { return }
     let prefixes = [Array(AppCommand.rewrittenPrefix.utf8)]

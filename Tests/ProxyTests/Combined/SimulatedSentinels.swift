@@ -64,9 +64,9 @@ final class SimulatedSentinels: SimulatedDeployment {
     for event in heartbeats?.watch(
       model.nodes.filter { $0.port == view.address?.port }, at: model.now) ?? []
     {
-      model.process(.hostLoss(event))
+      model.feed(.hostLoss(event))
     }
-    if let speeds = sampler.watch([view], at: model.now) { model.process(.nodeSpeeds(speeds)) }
+    if let speeds = sampler.watch([view], at: model.now) { model.feed(.nodeSpeeds(speeds)) }
     locks.masterChanged(view)
     locks.step()
   }

@@ -34,8 +34,8 @@ final class SteppedHost {
     (self.mode, self.redis) = (mode, redis)
     rig = Rig {
       if mode == .cluster { $0.cluster = ClusterOptions(foldsDatabases: false) }
-      $0.durability = .replicated(.all, timeoutMilliseconds: 1000)
-      ($0.usesInSyncSet, $0.isExactlyOnce, $0.sessions.idStorage) = (true, true, .plain)
+      $0.durability = .replicated(.inSync, timeoutMilliseconds: 1000)
+      ($0.isExactlyOnce, $0.sessions.idStorage) = (true, .plain)
     }
     locks = SimulatedLocks(rig, seed: 1)
     let count = mode == .cluster ? 3 : 1

@@ -136,11 +136,9 @@ final class ModelDeployment {
 
   // MARK: The control plane
 
-  func feed(_ event: TrackerEvent) { process(.observed(event)) }
-
-  func process(_ event: MonitorEvent) {
+  func feed(_ event: TrackerEvent) {
     eventCount += 1
-    let actions = tracker.process(event, nowMilliseconds: now)
+    let actions = tracker.handle(event, nowMilliseconds: now)
     TrackerTranscript.record(actions, at: now)
     for action in actions {
       switch action {

@@ -27,7 +27,7 @@ import Testing
   @Test func aSlowReplicaDelaysNoWriteEvenAfterAcknowledgingOne() {
     var random = SimulationRandom(state: 1)
     let shard = LaggingShard(isCluster: false) {
-      ($0.durability, $0.usesInSyncSet) = (.replicated(.all, timeoutMilliseconds: 2000), true)
+      $0.durability = .replicated(.inSync, timeoutMilliseconds: 2000)
       $0.hostLoss = HostLossTiming(limitMilliseconds: 600)
     }
     shard.hasMajority = true

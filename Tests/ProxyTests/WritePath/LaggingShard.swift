@@ -32,7 +32,8 @@ final class LaggingShard {
       generation: 1, address: NodeAddress(host: "127.0.0.1", port: 6379), runID: redis.server.runID,
       state: .serving(isProvisional: false))
     client = rig.connect()
-    rig.onReport = { [unowned self] in if $0.request == .confirmation { requestedAt = rig.now } }
+    rig.onReport = { [unowned self] in if $0.event == .confirmationWanted { requestedAt = rig.now }
+    }
     rig.onClusterReport = { [unowned self] in
       if case .confirmationWanted = $0 { requestedAt = rig.now }
     }

@@ -7,7 +7,7 @@ import Testing
 
 /// Both verdicts, for every combination of conditions.
 @Suite struct VerdictTests {
-  private static let inSync = WritePolicy.replicated(.inSync, timeoutMilliseconds: 100)
+  private static let inSync = Durability.replicated(.inSync, timeoutMilliseconds: 100)
 
   private static let all: [WriteConditions] = WriteConditions.Master.allCases.flatMap { master in
     (0..<256).map { (bits: Int) in

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Tracks a single Redis without sentinels, which is used while it reports the master role.
-public struct FixedTracker: Tracker, MonitorTracker {
+public struct FixedTracker: Tracker {
   /// Times, in milliseconds.
   public struct Configuration: Sendable {
     /// The probe interval while the node is healthy.
@@ -48,14 +48,8 @@ public struct FixedTracker: Tracker, MonitorTracker {
 
   package var hold: MasterHold? { nil }
 
-  /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
-  public mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
-    process(.observed(event), nowMilliseconds: nowMilliseconds).compactMap(TrackerAction.init)
-  }
-
-  package mutating func process(_ event: MonitorEvent, nowMilliseconds: Int64) -> [MonitorAction] {
-    guard case .observed(let event) = event else { return [] }
-    var actions: [MonitorAction] = []
+  package mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
+    var actions: [TrackerAction] = []
     startedAt = startedAt ?? nowMilliseconds
     switch event {
     case .nodeProbed(address, _) where isReplyStale, .nodeFailed(address, _) where isReplyStale:
@@ -74,7 +68,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
         next.heardMilliseconds = MasterView.acknowledgement(
           at: nowMilliseconds, after: view.heardMilliseconds)
         publish(next, into: &actions)
-      } else if report.generation == view.generation, report.event != .ready {
+      } else if report.generation == view.generation, report.event.isFailure {
         wantsProbe = true
         if case .runIDChanged = report.event, view.isServing {
           addressFence.raise(.otherProcess, at: nowMilliseconds)
@@ -82,7 +76,8 @@ public struct FixedTracker: Tracker, MonitorTracker {
         }
       }
     case .tick, .nodeProbed, .nodeFailed, .nodeClosed, .sentinelPolled, .sentinelFailed,
-      .subscribed, .subscriptionLost, .announced, .waitChanged:
+      .subscribed, .subscriptionLost, .announced, .waitChanged, .hostLoss, .nodeSpeeds,
+      .failoverAccepted:
       break
     }
     schedule(nowMilliseconds, into: &actions)
@@ -90,7 +85,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
   }
 
   /// Verifies the node again after this process was stalled.
-  private mutating func stalled(_ now: Int64, into actions: inout [MonitorAction]) {
+  private mutating func stalled(_ now: Int64, into actions: inout [TrackerAction]) {
     wantsProbe = true
     isReplyStale = isProbing
     var next = view
@@ -103,7 +98,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
   }
 
   private mutating func probed(
-    _ identity: NodeIdentity, _ now: Int64, into actions: inout [MonitorAction]
+    _ identity: NodeIdentity, _ now: Int64, into actions: inout [TrackerAction]
   ) {
     var next = view
     loggedFailures = LoggedFailures()
@@ -157,7 +152,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
   }
 
   private mutating func failed(
-    _ failure: ProbeFailure, _ now: Int64, into actions: inout [MonitorAction]
+    _ failure: ProbeFailure, _ now: Int64, into actions: inout [TrackerAction]
   ) {
     // A busy node may still be the master, so its last reply stays valid.
     if case .busy = failure, view.isServing { return }
@@ -168,7 +163,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
     publish(next, into: &actions)
   }
 
-  private mutating func publish(_ next: MasterView, into actions: inout [MonitorAction]) {
+  private mutating func publish(_ next: MasterView, into actions: inout [TrackerAction]) {
     var next = next
     next.fence = addressFence.fence
     guard next != view else { return }
@@ -184,7 +179,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
 
   /// Opens a timeline. At startup, the node first gets a moment to answer.
   private mutating func beginOutage(
-    _ reason: String, _ next: inout MasterView, _ now: Int64, into actions: inout [MonitorAction]
+    _ reason: String, _ next: inout MasterView, _ now: Int64, into actions: inout [TrackerAction]
   ) {
     let isNew = view.generation == 0
     let began = isNew ? startedAt ?? now : now
@@ -204,7 +199,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
   /// - Parameter generation: The new generation, if a different process answers now.
   private mutating func endOutage(
     restartedAs generation: UInt64?, _ identity: NodeIdentity, _ now: Int64,
-    into actions: inout [MonitorAction]
+    into actions: inout [TrackerAction]
   ) {
     guard var timeline else { return }
     self.timeline = nil
@@ -221,7 +216,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
     actions.append(.timeline(timeline))
   }
 
-  private mutating func schedule(_ now: Int64, into actions: inout [MonitorAction]) {
+  private mutating func schedule(_ now: Int64, into actions: inout [TrackerAction]) {
     let isHealthy = view.isServing && !view.isFenced
     let nextPace: PollPace = isHealthy && !wantsProbe ? .stable : .urgent
     if nextPace != pace {

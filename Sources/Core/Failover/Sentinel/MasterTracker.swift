@@ -5,7 +5,7 @@
 /// The tracker only composes state machines. Each one owns its state, reads a snapshot of the
 /// others' results, and returns its effects. Every event ends with the same reconciliation steps,
 /// so the outcome does not depend on the order in which facts arrive.
-public struct MasterTracker: Tracker, MonitorTracker {
+public struct MasterTracker: Tracker {
   /// While a node has this key, fast failover is suspended: Redis is being restarted on purpose.
   public static let maintenanceKey = "holdfast:maintenance"
 
@@ -48,30 +48,9 @@ public struct MasterTracker: Tracker, MonitorTracker {
     return .init(input, fastFailovers: fastFailover.count, publisher: publisher)
   }
 
-  /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
-  public mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
-    process(.observed(event), nowMilliseconds: nowMilliseconds).compactMap(TrackerAction.init)
-  }
-
-  package mutating func process(
-    _ event: MonitorEvent, nowMilliseconds now: Int64
-  ) -> [MonitorAction] {
-    self.now = now
+  package mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
+    now = nowMilliseconds
     defer { effects = Effects() }
-    switch event {
-    case .observed(let event): observed(event)
-    case .hostLoss(let event): hostLoss(event)
-    case .nodeSpeeds(let speeds):
-      self.speeds = speeds
-      reconcile(mayRecount: false)
-    // This takes effect with the next event.
-    case .failoverAccepted(let sentinel, let sentAt):
-      repointer.failoverAccepted(by: sentinel, sentAt: sentAt)
-    }
-    return effects.actions
-  }
-
-  private mutating func observed(_ event: TrackerEvent) {
     if startedAt == nil {
       startedAt = now
       effects.append(.watchSentinels(sentinels.records.map(\.address)))
@@ -87,9 +66,16 @@ public struct MasterTracker: Tracker, MonitorTracker {
     case .nodeClosed(let address): fence.closed(address, input(), &effects)
     case .linkReported(let report): linkReported(report)
     case .waitChanged(let milliseconds): configuration.waitMilliseconds = milliseconds
+    case .hostLoss(let event): hostLoss(event)
+    case .nodeSpeeds(let speeds): self.speeds = speeds
+    case .failoverAccepted(let sentinel, let sentAt):
+      // This takes effect with the next event.
+      repointer.failoverAccepted(by: sentinel, sentAt: sentAt)
+      return effects.actions
     case .tick: break
     }
     reconcile(mayRecount: sentinels.mayChange(after: event))
+    return effects.actions
   }
 
   private mutating func hostLoss(_ event: HostLossEvent) {
@@ -99,7 +85,6 @@ public struct MasterTracker: Tracker, MonitorTracker {
       if detector.isUndecided(at: now) { sentinels.expireReplicaLists(before: detector.since) }
       effects.becomeUrgent()
     }
-    reconcile(mayRecount: false)
   }
 
   /// Takes a snapshot. A snapshot does not see later changes, so each step takes a new one.
@@ -335,9 +320,9 @@ public struct MasterTracker: Tracker, MonitorTracker {
       effects.probe(generation.address, urgently: true)
       effects.becomeUrgent()
     case .wasQuiet: publisher.acknowledge(at: now)
-    case .ready:
-      if report.request == .confirmation { publisher.requestConfirmation(at: now, &effects) }
-      guard report.request == .replicas else { return }
+    case .ready: break
+    case .confirmationWanted: publisher.requestConfirmation(at: now, &effects)
+    case .replicasWanted:
       sentinels.refreshReplicaLists(at: now, &effects)
       // Only the master knows a replica that has just joined.
       if let master = view.address { effects.probe(master) }

@@ -83,13 +83,13 @@ struct TrackerInput {
 /// What the state machines ask for while they handle one event: actions in their final order, and
 /// requests that the scheduler merges afterwards.
 struct Effects {
-  private(set) var actions: [MonitorAction] = []
+  private(set) var actions: [TrackerAction] = []
   private(set) var probes: [(address: NodeAddress, urgently: Bool)] = []
   private(set) var isUrgent = false
   private var polls: [NodeAddress] = []
   private var pollsAll = false
 
-  mutating func append(_ action: MonitorAction) { actions.append(action) }
+  mutating func append(_ action: TrackerAction) { actions.append(action) }
   mutating func log(_ note: TrackerNote) { actions.append(.note(note)) }
   /// The view goes first: workers must not wait for the log, which is slow on a busy host.
   mutating func publish(_ view: MasterView) { actions.insert(.publish(view), at: 0) }

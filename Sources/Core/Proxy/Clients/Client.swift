@@ -206,7 +206,7 @@ public final class Client {
 
   var link: Link? { linkBinding.link }
   var block: Block? { wait.block }
-  var durability: WritePolicy { durabilitySetting.value }
+  var durability: Durability { durabilitySetting.value }
   var isClosed: Bool { lifecycle != .open }
   var isAborted: Bool { lifecycle == .aborted }
   /// Whether it has no connection.

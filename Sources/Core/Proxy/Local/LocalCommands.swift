@@ -117,7 +117,7 @@ struct LocalCommands: WorkerComponent {
     admission.requirePassword(client)
     // A `SKIP` applies to this command's own reply (`networking.c`, `resetClient`).
     if client.replyMode == .off { client.replyMode = .on }
-    route(client).setDurability(client, WritePolicy(configuration))
+    route(client).setDurability(client, configuration.durability)
     client.hasOwnDurability = false
     client.version = .two
     client.database = configuration.database
@@ -269,12 +269,12 @@ struct LocalCommands: WorkerComponent {
     context.reply(client) { $0.writeBulk(text) }
   }
 
-  private func parseDurability(_ arguments: RequestArguments) -> WritePolicy? {
+  private func parseDurability(_ arguments: RequestArguments) -> Durability? {
     if arguments.matches(1, "ASYNC") { return arguments.count == 2 ? .async : nil }
     guard arguments.matches(1, "REPLICATED") else { return nil }
-    var replicas = WritePolicy.Replicas.all
+    var replicas = ReplicaChoice.all
     var timeout: Int64 = 1_000
-    if case .replicated(let usual, let usualTimeout) = WritePolicy(configuration) {
+    if case .replicated(let usual, let usualTimeout) = configuration.durability {
       // A connection that asks for replication wants an error if that fails.
       replicas = usual == .connected ? .all : usual
       timeout = usualTimeout

@@ -68,7 +68,7 @@ extension SessionRunner {
     }
 
     // An unreplicated lock could be granted twice. Revocations wait for a replica in any case.
-    if work == .locks { route(client).held.setDurability(client, WritePolicy(configuration)) }
+    if work == .locks { route(client).held.setDurability(client, configuration.durability) }
     client.hasOwnDurability = work != .locks
     switch work {
     case .activations(let linkChoice), .readsAhead(let linkChoice): client.linkChoice = linkChoice

@@ -164,8 +164,8 @@ final class SessionRunner: WorkerComponent {
     let due = DueReply(
       client: client.id, position: position, kind: .sessionCall, isSilent: false, releasedBytes: 0)
     // A cluster has no roster to tell replicas apart, and may promote any of them.
-    let replicas: WritePolicy.Replicas =
-      WritePolicy(configuration).isInSync ? .inSync : clusterCalls == nil ? .count(1) : .all
+    let replicas: ReplicaChoice =
+      configuration.durability.isInSync ? .inSync : clusterCalls == nil ? .count(1) : .all
     upstream.awaitReplicas(
       replicas, for: .confirmation, client, due, timeout: Milliseconds(timeoutMilliseconds))
   }

@@ -47,7 +47,7 @@ public struct LinkLosses: Sendable, Equatable {
     case .authenticationFailed: .credentials
     case .tlsFailed: .tls
     // These events end no connection.
-    case .ready, .stoodStill, .wasQuiet: nil
+    case .ready, .stoodStill, .wasQuiet, .replicasWanted, .confirmationWanted: nil
     }
   }
 

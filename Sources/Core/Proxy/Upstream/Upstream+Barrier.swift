@@ -27,7 +27,7 @@ extension Upstream {
   /// Asks the control plane whether a replica that writes wait for has left the in-sync set.
   func requestReplicaView() {
     guard configuration.cluster != nil else {
-      return report(LinkReport(generation: view.generation, request: .replicas))
+      return report(LinkReport(generation: view.generation, event: .replicasWanted))
     }
     context.outbox.append(ClusterReport.staleView(shard: id.index))
   }
@@ -44,7 +44,7 @@ extension Upstream {
   private func askVoters() {
     guard held.shouldAskVoters(view, at: Instant(now)), view.isServing, !isFenced else { return }
     guard configuration.cluster != nil else {
-      return report(LinkReport(generation: view.generation, request: .confirmation))
+      return report(LinkReport(generation: view.generation, event: .confirmationWanted))
     }
     context.outbox.append(ClusterReport.confirmationWanted(shard: id.index))
   }
@@ -74,7 +74,7 @@ extension Upstream {
     }
   }
 
-  func setDurability(_ client: Client, _ durability: WritePolicy) {
+  func setDurability(_ client: Client, _ durability: Durability) {
     held.setDurability(client, durability)
     if durability.isReplicated {
       makeBarrierLink()

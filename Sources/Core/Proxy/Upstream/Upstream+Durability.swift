@@ -11,7 +11,7 @@ extension Upstream {
   private static let verificationMillisecondsMin: Int64 = 1000
 
   /// The facts of a reply that arrives now, without its content.
-  @inline(__always) func replyFacts(_ effect: Effect, _ policy: WritePolicy) -> ReplyFacts {
+  @inline(__always) func replyFacts(_ effect: Effect, _ policy: Durability) -> ReplyFacts {
     let wait = configuration.waitMilliseconds
     var facts = ReplyFacts(
       effect: effect, generation: held.conditions.generation, arrived: Instant(now),
@@ -28,7 +28,7 @@ extension Upstream {
   }
 
   /// Whether the replies to such writes need not be held or recorded now.
-  @inline(__always) func releasesWrites(under policy: WritePolicy) -> Bool {
+  @inline(__always) func releasesWrites(under policy: Durability) -> Bool {
     held.conditions.master != .provisional
       && held.conditions.replyVerdict(replyFacts(.write, policy), at: Instant(now))
         == .release
@@ -121,7 +121,7 @@ extension Upstream {
   /// Holds the reply to `WAIT`, or a session command's confirmation, until these replicas have all
   /// writes so far.
   func awaitReplicas(
-    _ replicas: WritePolicy.Replicas, for purpose: ReplyFacts.Purpose, _ client: Client,
+    _ replicas: ReplicaChoice, for purpose: ReplyFacts.Purpose, _ client: Client,
     _ due: DueReply,
     timeout: Milliseconds
   ) {

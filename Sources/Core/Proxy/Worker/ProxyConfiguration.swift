@@ -48,9 +48,6 @@ public struct ProxyConfiguration: Sendable {
   public var replay = ReplayPolicy.standard
   /// When a write is acknowledged, unless its connection chooses otherwise.
   public var durability = Durability.async
-  /// Whether ``Durability/Replicas/all`` means the in-sync set, or for a fixed address, the
-  /// connected replicas.
-  package var usesInSyncSet = false
   /// The fewest replicas that the in-sync set must have; nil derives that from each master's view.
   package var minReplicas: Int?
   /// Whether replicated writes carry a stamp, so that a failover does not leave them uncertain.
@@ -60,7 +57,7 @@ public struct ProxyConfiguration: Sendable {
   package var areStampsSuspended = false
   var stampsWrites: Bool { isExactlyOnce && !areStampsSuspended }
   /// With fewer replicas, writes with the configured durability are not sent.
-  package var replicasNeededToWrite: Int? { WritePolicy(self).isInSync ? minReplicas : 0 }
+  package var replicasNeededToWrite: Int? { durability.isInSync ? minReplicas : 0 }
   /// Why `SESSION.CREATE` and `SESSION.IMPORT` are refused; nil if they are not.
   package var newSessionRefusal: String?
   /// False for a fixed address, where nothing says which replica a failover would promote.

@@ -17,7 +17,7 @@ extension Worker {
         nowMilliseconds: nowMilliseconds)
     }
     if entrance != .inside { context.meter.connected() }
-    route(client).setDurability(client, WritePolicy(configuration))
+    route(client).setDurability(client, configuration.durability)
     admission.admitWithinLimits(client)
     if client.isClosed {
       context.meter.refusedConnection()

@@ -141,7 +141,7 @@ extension Worker {
 
   /// Settings that may change while clients are connected take effect with their next commands.
   public func reconfigure(_ configuration: ProxyConfiguration) {
-    let former = WritePolicy(self.configuration)
+    let former = self.configuration.durability
     context.configuration = configuration.effective
     batchesRequests = configuration.batchesRequests
     sessions.applyConfiguration()
@@ -155,9 +155,9 @@ extension Worker {
       upstream.held.requireReplicas(configuration.minReplicas, upstream.view)
       upstream.held.memory.bytesMax = HeldMemory(configuration).bytesMax
     }
-    guard WritePolicy(configuration) != former else { return }
+    guard configuration.durability != former else { return }
     for client in clients.all where !client.hasOwnDurability {
-      route(client).setDurability(client, WritePolicy(configuration))
+      route(client).setDurability(client, configuration.durability)
     }
     for upstream in router.upstreams where upstream.view.isServing { upstream.resumeRequests() }
     runResumeQueue()

@@ -77,8 +77,8 @@ struct ClusterLoop: ControlLoop {
     for item in items {
       switch item {
       case .cluster(let event): handle(event, &tasks)
-      case .hostLoss(let event): handle(.hostLoss(event), &tasks)
-      case .nodeSpeeds(let speeds): handle(.nodeSpeeds(speeds), &tasks)
+      case .event(.hostLoss(let event)): handle(.hostLoss(event), &tasks)
+      case .event(.nodeSpeeds(let speeds)): handle(.nodeSpeeds(speeds), &tasks)
       case .clusterNote(let note): watch.onNote(note)
       case .switchoverRequested(let replica):
         timelines.switchoverRequested(at: replica, nowMilliseconds: TopologyMonitor.nowMilliseconds)
@@ -87,7 +87,7 @@ struct ClusterLoop: ControlLoop {
       case .event(.tick):
         handle(.tick, &tasks)
         endIdleNodes()
-      case .event, .note, .failoverAccepted: break
+      case .event, .note: break
       }
     }
     holds.update(tracker.holds)

@@ -54,6 +54,6 @@ extension TopologyMonitor {
       if case .error? = replies.first { return }
       if old.isVoteOnly != new.isVoteOnly { configuration.onVoteOnly(sentinel, new.isVoteOnly) }
     }
-    report(LinkReport(generation: 0, request: .replicas))
+    report(LinkReport(generation: 0, event: .replicasWanted))
   }
 }

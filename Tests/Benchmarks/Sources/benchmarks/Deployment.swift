@@ -52,8 +52,8 @@ struct Deployment {
     var configuration = ProxyConfiguration()
     if kind == .cluster { configuration.cluster = ClusterOptions(foldsDatabases: false) }
     guard isRecommended else { return configuration }
-    configuration.durability = .replicated(.all, timeoutMilliseconds: 15_000)
-    (configuration.usesInSyncSet, configuration.sessionLeaseMilliseconds) = (true, 5000)
+    configuration.durability = .replicated(.inSync, timeoutMilliseconds: 15_000)
+    configuration.sessionLeaseMilliseconds = 5000
     for setting in Feature.recommended(for: kind).flatMap(\.settings) {
       switch setting {
       case (Feature.fastFailover.key, _), (Feature.repointing.key, _), (Feature.slowNodes.key, _):

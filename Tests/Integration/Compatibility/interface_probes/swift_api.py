@@ -77,23 +77,10 @@ def _graph_facts(graphs):
         yield protocol, f"requires {' '.join(sorted(names))}"
 
 
-def _with_former_names(lines):
-    """A renamed type is still usable through its type alias, so its declarations also hold under that name."""
-    former = {match[2]: match[1] for line in lines if (match := re.fullmatch(r"\w+: typealias (\w+) = (\w+)", line))}
-    # Sessions is not a library, but Proxy's declarations use its types.
-    deprecated = (PROJECT / "Sources/Core/Sessions/Deprecated.swift").read_text()
-    for old, current in re.findall(r"public typealias (\w+) = (\w+)", deprecated):
-        lines = lines + [re.sub(rf"\b{current}\b", old, line) for line in lines]
-    for line in lines:
-        yield line
-        if ": typealias " not in line:
-            yield re.sub(r"\w+", lambda word: former.get(word[0], word[0]), line)
-
-
 def declarations(lab):
     for module in _library_modules():
         if texts := _trait_gated_sources(module):
             facts = [fact for text in texts for fact in swift_text.scan(text)]
         else:
             facts = _graph_facts(_symbol_graphs(module, lab.directory / f"symbols-{module}"))
-        yield from _with_former_names([f"{module}{'.' if owner else ''}{owner}: {fact}" for owner, fact in facts])
+        yield from (f"{module}{'.' if owner else ''}{owner}: {fact}" for owner, fact in facts)

@@ -241,6 +241,7 @@ struct SentinelSet {
   func mayChange(after event: TrackerEvent) -> Bool {
     switch event {
     case .sentinelPolled, .sentinelFailed, .subscribed, .subscriptionLost: true
+    case .hostLoss, .nodeSpeeds, .failoverAccepted: false
     case .announced, .nodeProbed, .nodeFailed, .nodeClosed, .waitChanged, .linkReported, .tick:
       !foreignIDs.isEmpty || records.contains { !$0.isReachable }
     }

@@ -1,19 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// When a write is acknowledged.
-public enum Durability: Sendable, Equatable {
-  /// Replicas that must have a write.
-  public enum Replicas: Sendable, Equatable {
-    /// Every replica that Sentinel may promote. With fewer, it may promote one that lacks the
-    /// write.
-    case all
-    /// This many replicas, whichever they are.
-    case count(Int)
+package enum Durability: Sendable, Equatable {
+  /// As soon as the master has executed it.
+  case async
+  /// When these replicas have it. The reply is `UNREPLICATED` if that takes too long.
+  case replicated(ReplicaChoice, timeoutMilliseconds: Int64)
+
+  var isReplicated: Bool {
+    switch self {
+    case .async: false
+    case .replicated: true
+    }
   }
 
-  /// A write is acknowledged as soon as the master has executed it.
-  case async
-  /// A write is acknowledged when this many replicas have it, and `UNREPLICATED` if they do not
-  /// have it within the timeout.
-  case replicated(Replicas, timeoutMilliseconds: Int64)
+  var replicas: ReplicaChoice? { if case .replicated(let choice, _) = self { choice } else { nil } }
+
+  var isInSync: Bool { if case .replicated(.inSync, _) = self { true } else { false } }
+
+  /// The syntax of `HOLDFAST.DURABILITY`.
+  var text: String {
+    guard case .replicated(let replicas, let timeout) = self else { return "ASYNC" }
+    return "REPLICATED REPLICAS \(replicas.description.uppercased()) TIMEOUT \(timeout)"
+  }
+}
+
+/// The replicas that must have a write.
+package enum ReplicaChoice: Sendable, Equatable, CustomStringConvertible {
+  /// Every replica that a failover may promote.
+  case all
+  /// This many replicas, whichever they are.
+  case count(Int)
+  /// Those that a failover could prefer, and at least `durability.minReplicas`.
+  case inSync
+  /// Those of a fixed address, with a short wait that never fails. See ``ConnectedReplicaWait``.
+  case connected
+
+  /// The value of `durability.replicas`.
+  package var description: String {
+    switch self {
+    case .all: "all"
+    case .count(let count): "\(count)"
+    case .inSync: "in-sync"
+    case .connected: "connected"
+    }
+  }
 }

@@ -7,7 +7,7 @@ import RESP
 struct HeldReplies {
   /// A client's durability. Only ``HeldReplies`` changes it, because it counts these clients.
   struct Setting {
-    fileprivate(set) var value = WritePolicy.async
+    fileprivate(set) var value = Durability.async
   }
 
   private(set) var items: Deque<HeldReply> = []
@@ -345,7 +345,7 @@ struct HeldReplies {
   }
   mutating func connectionLost(_ link: LinkID) { barrier.abandon(on: link) }
 
-  mutating func setDurability(_ client: Client, _ durability: WritePolicy) {
+  mutating func setDurability(_ client: Client, _ durability: Durability) {
     replicatedClients +=
       (durability.isReplicated ? 1 : 0) - (client.durability.isReplicated ? 1 : 0)
     inSyncClients += (durability.isInSync ? 1 : 0) - (client.durability.isInSync ? 1 : 0)

@@ -88,7 +88,7 @@ final class Link {
   /// See ``LinkGroupKey/isForWrites``.
   let isForWrites: Bool
   /// On a write link, the replicas that the unsent writes will need.
-  var upcomingReplicas: WritePolicy.Replicas?
+  var upcomingReplicas: ReplicaChoice?
   /// Whether the last flush left no bytes unsent.
   var wasFlushed = true
 

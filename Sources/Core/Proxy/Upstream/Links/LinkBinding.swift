@@ -21,7 +21,7 @@ extension Upstream {
 
   @inline(never)
   private func chooseLink(
-    for client: Client, on link: Link, writingTo replicas: WritePolicy.Replicas?
+    for client: Client, on link: Link, writingTo replicas: ReplicaChoice?
   ) -> Link? {
     if client.order.isSettled, !mayStillExecute(client) {
       if replicas != nil, let writeLink = writeLink(for: client.group) {

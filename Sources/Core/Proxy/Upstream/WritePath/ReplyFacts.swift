@@ -29,7 +29,7 @@ struct ReplyFacts {
   var generation: UInt64
   var arrived: Instant
   /// The replicas that must have the write, if any.
-  var replicas: WritePolicy.Replicas?
+  var replicas: ReplicaChoice?
   /// Whether the reply waits briefly for the connected replicas instead, and is then released.
   var awaitsConnected = false
   var timeout: Milliseconds
@@ -57,7 +57,7 @@ struct ReplyFacts {
   }
 
   /// How many acknowledgements to wait for next; nil if the replicas have the write.
-  func wantedCount(of replicas: WritePolicy.Replicas, _ replication: ReplicationFacts) -> Int? {
+  func wantedCount(of replicas: ReplicaChoice, _ replication: ReplicationFacts) -> Int? {
     let needed =
       switch replicas {
       case .inSync, .connected: 0

@@ -22,7 +22,7 @@ enum SendVerdict: Equatable {
 
 extension WriteConditions {
   /// The one answer to "may this write be sent?".
-  @inline(__always) func sendVerdict(_ effect: Effect, _ policy: WritePolicy) -> SendVerdict {
+  @inline(__always) func sendVerdict(_ effect: Effect, _ policy: Durability) -> SendVerdict {
     let ofMemory: SendVerdict = isMemoryFull && policy.isReplicated ? .wait(.memory) : .send
     let ofReplicas: SendVerdict = lacksReplicas && policy.isInSync ? .wait(.replicas) : ofMemory
     switch effect {

@@ -1,21 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-
-/// The value of `durability.replicas`.
-package enum ReplicaChoice: Sendable, Equatable, CustomStringConvertible {
-  case all, inSync
-  /// A short wait that never fails, for `redis.address`.
-  case connected
-  case count(Int)
-
-  package var description: String {
-    switch self {
-    case .all: "all"
-    case .inSync: "in-sync"
-    case .connected: "connected"
-    case .count(let count): "\(count)"
-    }
-  }
-}
+import Proxy
 
 extension Format where Value == ReplicaChoice {
   static func replicas(_ range: ClosedRange<Int>) -> Format {

@@ -1,7 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-
-// Names of earlier releases that appear in the declarations of the `Proxy` library.
-
-/// A revocation that no replica has confirmed.
-@available(*, deprecated, renamed: "PendingRevocation")
-public typealias PendingDenial = PendingRevocation
