@@ -322,7 +322,7 @@ def main():
 
         if shutil.which("php"):
             held, _ = lab.holdfast("held", "locks.prefixes=PHPREDIS_SESSION", "locks.scope=connection",
-                                   "locks.holdMilliseconds=20000")
+                                   "locks.maxWaitMilliseconds=20000")
             for name, save, retries in [
                     ("plain Redis, phpredis' defaults", f"tcp://127.0.0.1:{lab.port}?database=1", ""),
                     ("plain Redis, 2000 retries", f"tcp://127.0.0.1:{lab.port}?database=1", "2000"),

@@ -12,8 +12,8 @@ import Testing
   static let replicas = [ReplicaRecord(address: b)]
 
   /// Serving `a`, with `b` as its one replica that has everything.
-  private static func serving(_ fastFailover: FastFailoverMode = .refused) -> Driver {
-    var driver = Driver { $0.fastFailover = fastFailover }
+  private static func serving(usesFastFailover: Bool = true) -> Driver {
+    var driver = Driver { $0.usesFastFailover = usesFastFailover }
     driver.downAfterMilliseconds = 5000
     driver.nodes[a] = .master(at: 1000)
     driver.nodes[b] = .replica(at: 1000)
@@ -204,7 +204,7 @@ import Testing
   }
 
   @Test func requestsNoFailoverWhenDisabled() {
-    var driver = Self.serving(.never)
+    var driver = Self.serving(usesFastFailover: false)
     driver.nodes[Self.a] = .dead
     driver.report(.closed)
     driver.pass(5000, each: Self.lost)

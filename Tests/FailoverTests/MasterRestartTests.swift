@@ -21,9 +21,9 @@ import Testing
   /// Restarts a master that was last probed at offset 1000.
   private static func restart(
     as master: Driver.Node = .master("run-a2"), replica: Driver.Node = orphan(at: 1000),
-    after delay: Int64 = 0, maintenance: Maintenance = .none, mode: FastFailoverMode = .refused
+    after delay: Int64 = 0, maintenance: Maintenance = .none, isFast: Bool = true
   ) -> Driver {
-    var driver = Driver { $0.fastFailover = mode }
+    var driver = Driver { $0.usesFastFailover = isFast }
     driver.downAfterMilliseconds = 5000
     driver.nodes[Driver.a] = .says(
       NodeIdentity(
@@ -55,7 +55,7 @@ import Testing
   }
 
   @Test func noServerIsTouchedWithoutFastFailover() {
-    let driver = Self.restart(mode: .never)
+    let driver = Self.restart(isFast: false)
     #expect(driver.tracker.hold == nil && driver.commanded.isEmpty && driver.isServing)
   }
 
@@ -73,16 +73,16 @@ import Testing
     #expect(driver.tracker.hold == nil && driver.isServing)
   }
 
-  @Test(arguments: [FastFailoverMode.refused, .never], [0, 3000] as [Int64])
-  func aFailedPromotionIsNotRolledBackToOlderData(mode: FastFailoverMode, downtime: Int64) {
-    var driver = Driver.crashed { $0.fastFailover = mode }
+  @Test(arguments: [true, false], [0, 3000] as [Int64])
+  func aFailedPromotionIsNotRolledBackToOlderData(isFast: Bool, downtime: Int64) {
+    var driver = Driver.crashed { $0.usesFastFailover = isFast }
     driver.promoteB()
     driver.lose(1)
     driver.pass(downtime, tick: 100, each: RollbackTests.survivors)
     driver.nodes[Driver.a] = .master("run-a2")
     driver.pass(20_000, tick: 100, each: RollbackTests.survivors)
-    #expect(driver.view.address == (mode == .never ? Driver.a : Driver.b))
-    #expect(driver.tracker.hold?.address == (mode == .never ? nil : Driver.a))
+    #expect(driver.view.address == (isFast ? Driver.b : Driver.a))
+    #expect(driver.tracker.hold?.address == (isFast ? Driver.a : nil))
   }
 
   @Test func theHoldDoesNotTimeOutIntoALoss() throws {

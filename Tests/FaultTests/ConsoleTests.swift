@@ -79,7 +79,7 @@ struct ConsoleTests {
 
   @Test("CLIENT LIST shows all connections of the host; a permissive profile lets FLUSHDB through")
   func plainRedis() async throws {
-    try await withFixed(arguments: setting("commands.profile=permissive", "pool.shards=2")) {
+    try await withFixed(arguments: setting("commands.profile=permissive", "pool.workers=2")) {
       _, daemon in
       var clients: [LabClient] = []
       for number in 0..<4 {
@@ -121,12 +121,12 @@ struct ConsoleTests {
         try await withDaemon(try await Daemon.start(arguments: ["--config", file])) { daemon in
           let client = try await daemon.connect()
           #expect(try await client.command("SET", "k", "1") == .simple("OK"))
-          try write("300", "limits:\n  inFlightPerClient: 7\npool:\n  shards: 2")
+          try write("300", "limits:\n  inFlightPerClient: 7\npool:\n  workers: 2")
           let answer = Self.fields(try await client.command("HOLDFAST.RELOAD"))
           #expect(
             answer["changed"]?.elements?.compactMap(\.text)
               == ["failover.waitMilliseconds", "limits.inFlightPerClient"])
-          #expect(answer["needs-restart"]?.elements?.compactMap(\.text) == ["pool.shards"])
+          #expect(answer["needs-restart"]?.elements?.compactMap(\.text) == ["pool.workers"])
 
           try write("soon")
           let refused = try await client.command("HOLDFAST.RELOAD")

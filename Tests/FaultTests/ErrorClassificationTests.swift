@@ -60,7 +60,7 @@ struct ErrorClassificationTests {
     "A rejected command, script or function takes effect once",
     arguments: RejectedCommandTests.refusals)
   func rejected(_ refusal: RejectedCommandTests.Refusal) async throws {
-    let settings = setting("pool.shards=1", "failover.waitMilliseconds=60000")
+    let settings = setting("pool.workers=1", "failover.waitMilliseconds=60000")
     try await RejectedCommandTests.withRedis(arguments: settings) { node, daemon in
       var forms = try await Self.forms(node)
       // Before 6.2.7, Redis lets scripts write without enough replicas.

@@ -29,7 +29,7 @@ import Testing
     async throws
   {
     let options = TopologyOptions { $0.relayed = true }
-    try await withLab(options, arguments: setting("pool.shards=1")) {
+    try await withLab(options, arguments: setting("pool.workers=1")) {
       lab, daemon in
       let master = try await lab.masterAgreed(with: daemon)
       let redis = try await LabClient.connect(master.endpoint)
@@ -56,7 +56,7 @@ import Testing
   }
 
   @Test func aClusterKeepsHeldWritesAndHidesItsStamps() async throws {
-    try await ClusterRig.with(arguments: setting("pool.shards=1")) { rig in
+    try await ClusterRig.with(arguments: setting("pool.workers=1")) { rig in
       let shard = try #require(rig.shards.first { $0.owns(HashSlot(key: "n".utf8)) })
       let app = try await rig.daemon.connect()
       for shard in rig.shards {

@@ -152,8 +152,8 @@ struct LifecycleTests {
         arguments: ["--redis", "127.0.0.1:1", "--sentinels", "127.0.0.1:2", "--master", "m"],
         says: ["redis.address", "conflicts with"]),
       Wrong(
-        arguments: ["--redis", "127.0.0.1:1", "--set", "pool.shardz=2"],
-        says: ["pool.shardz", "pool.shards"]),
+        arguments: ["--redis", "127.0.0.1:1", "--set", "pool.workerz=2"],
+        says: ["pool.workerz", "pool.workers"]),
       Wrong(
         arguments: ["--redis", "127.0.0.1:1", "--set", "limits.clients=many"],
         says: ["limits.clients", "many"]),
@@ -179,17 +179,18 @@ struct LifecycleTests {
   func checkConfig() async throws {
     try await withDirectory { folder in
       let file = try folder.write(
-        "holdfastd.yaml", "redis:\n  address: 127.0.0.1:6379\npool:\n  shards: 2\n")
+        "holdfastd.yaml", "redis:\n  address: 127.0.0.1:6379\npool:\n  workers: 2\n")
       let daemon = try Daemon.find()
       let check = try await runProgram(daemon, ["--config", file, "--check-config"], in: folder)
       #expect(check.status == .exited(0))
       #expect(check.output.contains("127.0.0.1:6379"))
       #expect(check.output.hasSuffix("these settings are ok\n"), "\(check.output.suffix(200))")
 
-      try folder.write("holdfastd.yaml", "redis:\n  address: 127.0.0.1:6379\npool:\n  shards: no\n")
+      try folder.write(
+        "holdfastd.yaml", "redis:\n  address: 127.0.0.1:6379\npool:\n  workers: no\n")
       let wrong = try await runProgram(daemon, ["--config", file, "--check-config"], in: folder)
       #expect(wrong.status == .exited(78))
-      #expect(wrong.output.contains("pool.shards") && wrong.output.contains(":4"))
+      #expect(wrong.output.contains("pool.workers") && wrong.output.contains(":4"))
 
       let version = try await runProgram(daemon, ["--version"], in: folder)
       #expect(version.status == .exited(0))

@@ -129,7 +129,7 @@ struct StateDirectoryTests {
     try await withDirectory { folder in
       try await Topology.with(options) { lab in
         let daemon = try await Daemon.start(
-          for: lab, arguments: setting("sessions.idStorage=plain", "pool.shards=2"),
+          for: lab, arguments: setting("sessions.idStorage=plain", "pool.workers=2"),
           environment: ["STATE_DIRECTORY": folder.path])
         try await withDaemon(daemon) { daemon in
           try await daemon.waitUntilServing(lab.initialMaster)
@@ -281,7 +281,7 @@ struct ListenerFaultTests {
       let file = try folder.write("secret", "tcp-secret")
       let settings = setting(
         "tcp.address=127.0.0.1:\(port)", "tcp.passwordFile=\(file)", "limits.clients=200",
-        "pool.shards=2")
+        "pool.workers=2")
       try await withFixed(arguments: settings) { _, daemon in
         let endpoint = Endpoint.tcp("127.0.0.1", port)
         let known = try await LabClient.connect(endpoint)

@@ -91,8 +91,8 @@ struct ListenerPasswordTests {
   @Test("Command rewrites add a missing TTL and keep deleted keys deleted across a failover")
   func rewrites() async throws {
     let settings = setting(
-      "repairs.ttlPrefixes=sess:", "repairs.ttlSeconds=60", "repairs.tombstonePrefixes=sess:",
-      "repairs.tombstoneSeconds=300")
+      "rewrites.ttlPrefixes=sess:", "rewrites.ttlSeconds=60", "rewrites.tombstonePrefixes=sess:",
+      "rewrites.tombstoneSeconds=300")
     try await withLab(arguments: settings) { lab, daemon in
       let client = try await daemon.connect()
       #expect(try await client.command("SET", "sess:a", "1") == .simple("OK"))
@@ -137,7 +137,7 @@ struct ListenerPasswordTests {
 
   @Test("A key can be written again after its tombstone expires")
   func tombstoneExpires() async throws {
-    let settings = setting("repairs.tombstonePrefixes=sess:", "repairs.tombstoneSeconds=1")
+    let settings = setting("rewrites.tombstonePrefixes=sess:", "rewrites.tombstoneSeconds=1")
     try await withFixed(arguments: settings) { _, daemon in
       let client = try await daemon.connect()
       #expect(try await client.command("DEL", "sess:a") == .integer(0))

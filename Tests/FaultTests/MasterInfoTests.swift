@@ -64,7 +64,7 @@ struct MasterInfoTests {
 
   @Test("Client and command counts cover all workers")
   func counts() async throws {
-    try await withFixed(arguments: setting("pool.shards=3")) { _, daemon in
+    try await withFixed(arguments: setting("pool.workers=3")) { _, daemon in
       try await daemon.waitUntilServing()
       var clients: [LabClient] = []
       for _ in 0..<9 { clients.append(try await daemon.connect()) }
@@ -145,7 +145,7 @@ struct MasterInfoTests {
   func kill(isFunction: Bool) async throws {
     try await withFixed(
       { $0.extraRedis = ["lua-time-limit 100"] },
-      arguments: setting("commands.open=SCRIPT|KILL,FUNCTION|KILL")
+      arguments: setting("commands.allow=SCRIPT|KILL,FUNCTION|KILL")
     ) { lab, daemon in
       try await daemon.waitUntilServing()
       let (app, other, operatorClient) = (

@@ -175,7 +175,7 @@ struct PendingRevocationTests {
     try await withDirectory { folder in
       try await Topology.with(options) { lab in
         let daemon = try await Daemon.start(
-          for: lab, setup: .withoutDurability, arguments: setting("pool.shards=2"),
+          for: lab, setup: .withoutDurability, arguments: setting("pool.workers=2"),
           environment: ["STATE_DIRECTORY": folder.path])
         try await withDaemon(daemon) { daemon in
           defer { lab.nodes[1].thaw() }

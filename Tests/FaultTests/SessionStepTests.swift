@@ -34,7 +34,7 @@ struct SessionStepTests {
 
   @Test("A rewritten command passes at maxmemory exactly if the original does")
   func rewrites() async throws {
-    let rewrites = setting("repairs.tombstonePrefixes=php:", "repairs.ttlPrefixes=php:")
+    let rewrites = setting("rewrites.tombstonePrefixes=php:", "rewrites.ttlPrefixes=php:")
     try await withFixed(arguments: rewrites) { lab, daemon in
       let client = try await daemon.connect()
       for key in ["php:a", "php:b"] { try await client.command("SET", key, "x") }

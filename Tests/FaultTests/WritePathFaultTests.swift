@@ -23,11 +23,11 @@ struct WritePathFaultTests {
   }
 
   @Test(
-    "Subscribers fill only their own budget, unless one limit is set for all, and status warns",
+    "Subscribers fill only their own budget, unless that is turned off, and status warns",
     arguments: ["pool.blockingPerWorker", "pool.leasedPerWorker"])
   func budgets(_ key: String) async throws {
-    try await withFixed(arguments: setting("\(key)=4") + setting("failover.waitMilliseconds=200")) {
-      _, daemon in
+    let limits = setting("pool.blockingPerWorker=0", "\(key)=4", "failover.waitMilliseconds=200")
+    try await withFixed(arguments: limits) { _, daemon in
       var subscribers: [ClusterApp] = []
       for index in 0..<4 {
         subscribers.append(ClusterApp(client: try await daemon.connect(), check: "a subscriber"))

@@ -45,9 +45,9 @@ struct ReloaderTests {
   }
 
   @Test func theStatusNamesSettingsThatAreNotInEffect() async throws {
-    let rig = try Rig("pool: {shards: 2}\n")
+    let rig = try Rig("pool: {workers: 2}\n")
     #expect(rig.live.unapplied.warnings == [])
-    try rig.change("pool: {shards: 3}\nfailover: {waitMilliseconds: 7}\n")
+    try rig.change("pool: {workers: 3}\nfailover: {waitMilliseconds: 7}\n")
     #expect(rig.live.unapplied.needReload == ["failover.waitMilliseconds"])
     _ = await rig.reloader().reload(askedBy: "uid 7")
     var snapshot = Snapshot()
@@ -55,16 +55,16 @@ struct ReloaderTests {
     let warning = "Changes to pool.workers are not in effect yet. Restart holdfastd."
     #expect(snapshot.status.dictionary?["warnings"] == .array([.text(warning)]))
     #expect(Health(snapshot).warnings == [warning])
-    try rig.change("pool: {shards: 2}\nfailover: {waitMilliseconds: 7}\n\n")
+    try rig.change("pool: {workers: 2}\nfailover: {waitMilliseconds: 7}\n\n")
     #expect(rig.live.unapplied.warnings == [])
   }
 
   @Test func appliesReloadableSettingsAndListsThoseNeedingRestart() async throws {
-    let rig = try Rig("pool: {shards: 2}\n")
-    try rig.change("pool: {shards: 3}\nfailover: {waitMilliseconds: 7}\n")
+    let rig = try Rig("pool: {workers: 2}\n")
+    try rig.change("pool: {workers: 3}\nfailover: {waitMilliseconds: 7}\n")
     let answer = await rig.reloader().reload(askedBy: "uid 7").dictionary
     #expect(answer?["changed"]?.elements?.compactMap(\.text) == ["failover.waitMilliseconds"])
-    #expect(answer?["needs-restart"]?.elements?.compactMap(\.text) == ["pool.shards"])
+    #expect(answer?["needs-restart"]?.elements?.compactMap(\.text) == ["pool.workers"])
     #expect(rig.applied.waits.withLock { $0 } == [7])
     #expect(rig.live.current.gateway.workerCount == 2)
     #expect(rig.lastEvent == .configurationReloaded)
@@ -72,40 +72,20 @@ struct ReloaderTests {
     #expect(event?.message.hasSuffix("requested by uid 7") == true)
   }
 
-  @Test func aRenamedSettingIsReportedUnderBothNames() async throws {
-    let rig = try Rig("commands: {open: [KEYS]}\n")
-    try rig.change("commands: {allow: [FLUSHDB]}\nfailover: {fastFailover: true}\n")
-    let answer = await rig.reloader().reload(askedBy: "x").dictionary
-    #expect(answer?["changed"]?.elements?.compactMap(\.text) == ["commands.open"])
-    #expect(answer?["needs-restart"]?.elements?.compactMap(\.text) == ["failover.hasten"])
-    #expect(answer?["renamed"]?.dictionary?["commands.open"]?.text == "commands.allow")
-    #expect(rig.live.current.commands.open == ["FLUSHDB"])
-    let message = rig.events.entries(since: 0, count: 1).last?.event.message ?? ""
-    #expect(message.contains("commands.allow; restart holdfastd to apply failover.fastFailover"))
-
-    let lines = (rig.live.answer.elements ?? []).compactMap(\.dictionary)
-    func line(_ key: String) -> [String?] {
-      let line = lines.first { $0["key"]?.text == key }
-      return ["value", "next", "renamed-to"].map { line?[$0]?.text }
-    }
-    #expect(line("failover.hasten") == ["never", "refused", "failover.fastFailover"])
-    #expect(line("failover.fastFailover") == ["false", "true", nil])
-  }
-
   /// Who has edited the file must not read there that it is in force.
   @Test func showsActiveAndPendingValuesSeparately() async throws {
-    let rig = try Rig("pool: {shards: 2}\n")
+    let rig = try Rig("pool: {workers: 2}\n")
     func line(_ key: String) -> [String?] {
       let lines = (rig.live.answer.elements ?? []).compactMap(\.dictionary)
       let line = lines.first { $0["key"]?.text == key }
       return ["value", "next", "next-after"].map { line?[$0]?.text }
     }
-    try rig.change("pool: {shards: 3}\nfailover: {waitMilliseconds: 7}\n")
-    #expect(line("pool.shards") == ["2", "3", "restart"])
+    try rig.change("pool: {workers: 3}\nfailover: {waitMilliseconds: 7}\n")
+    #expect(line("pool.workers") == ["2", "3", "restart"])
     #expect(line("failover.waitMilliseconds") == ["15000", "7", "reload"])
     #expect(line("replay") == ["strict", nil, nil])
     _ = await rig.reloader().reload(askedBy: "x")
-    #expect(line("pool.shards") == ["2", "3", "restart"], "a reload does not change it")
+    #expect(line("pool.workers") == ["2", "3", "restart"], "a reload does not change it")
     #expect(line("failover.waitMilliseconds") == ["7", nil, nil])
     try rig.change("nonsense")
     #expect(line("failover.waitMilliseconds") == ["7", nil, nil], "nobody knows what comes")

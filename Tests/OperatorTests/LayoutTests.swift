@@ -47,8 +47,6 @@ struct LayoutTests {
   @Test func configCheckOmitsDefaults() {
     let listing = "a.b: 1  # default\na.c: 2  # /f:3\n# advanced\nd.e: 3  # default\nok\n"
     #expect(Config.Check.withoutDefaults(listing) == "a.c: 2  # /f:3\nok\n")
-    let renamed = "a.c: 2  # /f:3\n# older names\na.x: 2  # /f:3\nwarning: w\nok\n"
-    #expect(Config.Check.withoutDefaults(renamed) == "a.c: 2  # /f:3\nwarning: w\nok\n")
   }
 
   @Test(arguments: [

@@ -46,17 +46,4 @@ struct OlderDaemonTests {
     #expect(text.hasPrefix("SESSION.X is not available") && text.contains("older than"))
     #expect(!text.contains("secret-id"))
   }
-
-  @Test(arguments: [(unknown, true), ("*0", false)])
-  func aRejectedOptionIsBlamedOnTheVersionOnlyIfItIsOld(help: String, isOld: Bool) throws {
-    let text = try failure(replies: ["-ERR unknown option", help]) {
-      _ = try $0.ask(["SESSION.SWEEP", "REKEY"])
-    }
-    #expect(text.contains("ERR unknown option") && text.contains("older than") == isOld)
-  }
-
-  @Test func theFirstReleaseIsRecognized() throws {
-    let text = try failure(replies: [Self.unknown]) { try $0.rejectFirstRelease() }
-    #expect(text.contains("systemctl restart holdfastd"))
-  }
 }

@@ -30,14 +30,14 @@ struct PreviousSettingsTests {
     )
   }
 
-  @Test func keepsSettingsWrittenWithAliases() throws {
+  @Test func keepsSettingsInEverySpelling() throws {
     let text = """
       sentinel: {addresses: 'redis+sentinel://a,b/m/3'}
       sessions: {prefix: 'shop:'}
-      commands: {open: [FLUSHDB, CONFIG SET]}
-      repairs: {tombstonePrefixes: ['a,b:', '#']}
+      commands: {allow: [FLUSHDB, CONFIG SET]}
+      rewrites: {tombstonePrefixes: ['a,b:', '#']}
       advanced: {limits: {clients: 777}}
-      failover: {hasten: refused, hostLossMilliseconds: 1500, repointReplicas: false}
+      failover: {fastFailover: true, hostLossMilliseconds: 1500, repointReplicas: false}
       durability: {mode: replicated, replicas: all}
       """
     let (settings, warnings) = try rewrite(text)

@@ -91,7 +91,7 @@ struct RecommendationTests {
       settings: recommend(declining: declined).settings)
     let settings = try Settings.load(
       file: TestDirectory().write("f.yaml", text.yaml), environment: [:], flags: [])
-    #expect((settings.fastFailover == .never) == declined.contains(.fastFailover))
+    #expect((!settings.usesFastFailover) == declined.contains(.fastFailover))
     #expect(settings.repointsReplicas != declined.contains(.repointing))
     #expect(
       settings.hostLossMilliseconds

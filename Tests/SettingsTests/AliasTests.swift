@@ -16,12 +16,12 @@ struct AliasTests {
 
   @Test(arguments: [
     (
-      "sessions: {idleSeconds: &t 600}\nrepairs: {ttlSeconds: *t}",
-      ["sessions.idleSeconds": "600", "repairs.ttlSeconds": "600"]
+      "sessions: {idleSeconds: &t 600}\nrewrites: {ttlSeconds: *t}",
+      ["sessions.idleSeconds": "600", "rewrites.ttlSeconds": "600"]
     ),
     (
-      "locks: {prefixes: &p [a, b]}\nrepairs: {ttlPrefixes: *p}",
-      ["locks.prefixes": "[a, b]", "repairs.ttlPrefixes": "[a, b]"]
+      "locks: {prefixes: &p [a, b]}\nrewrites: {ttlPrefixes: *p}",
+      ["locks.prefixes": "[a, b]", "rewrites.ttlPrefixes": "[a, b]"]
     ),
     (
       "sessions: {prefix: &p a}\nlocks: {prefixes: [*p, b]}",
@@ -46,13 +46,13 @@ struct AliasTests {
   }
 
   @Test func anInvalidValueIsReportedAtTheAlias() throws {
-    let found = try problems(minimum + "sessions: {prefix: &p many}\npool: {shards: *p}\n")
-    #expect(found.count == 1 && found.allSatisfy { $0.hasPrefix("f.yaml:5: pool.shards: ") })
+    let found = try problems(minimum + "sessions: {prefix: &p many}\npool: {workers: *p}\n")
+    #expect(found.count == 1 && found.allSatisfy { $0.hasPrefix("f.yaml:5: pool.workers: ") })
   }
 
   @Test func anAliasedSectionIsCheckedWhereItIsUsed() throws {
-    let found = try problems(minimum + "pool: &a {shards: 1}\nfailover: *a\n")
-    #expect(found.count == 1 && found.allSatisfy { $0.contains("unknown key failover.shards") })
+    let found = try problems(minimum + "pool: &a {workers: 1}\nfailover: *a\n")
+    #expect(found.count == 1 && found.allSatisfy { $0.contains("unknown key failover.workers") })
   }
 
   @Test(arguments: ["a: &x [*x]", "a: &x {b: {c: *x}}", "&x {*x : 1}", "{a: &x 1, b: &x [*x]}"])

@@ -20,23 +20,23 @@ struct BadInputTests {
 
   static let values: [Case] = [
     Case(
-      "pool:\n  shards: 65\n",
-      #"f.yaml:5: pool.shards: invalid value "65"; expected an integer from 1 to 64"#),
+      "pool:\n  workers: 65\n",
+      #"f.yaml:5: pool.workers: invalid value "65"; expected an integer from 1 to 64"#),
     Case(
-      "pool:\n  shards: two\n",
-      #"f.yaml:5: pool.shards: invalid value "two"; expected an integer from 1 to 64"#),
+      "pool:\n  workers: two\n",
+      #"f.yaml:5: pool.workers: invalid value "two"; expected an integer from 1 to 64"#),
     Case(
-      "pool:\n  shards: 1.5\n",
-      #"f.yaml:5: pool.shards: invalid value "1.5"; expected an integer from 1 to 64"#),
+      "pool:\n  workers: 1.5\n",
+      #"f.yaml:5: pool.workers: invalid value "1.5"; expected an integer from 1 to 64"#),
     Case(
-      "pool:\n  shards:\n",
-      "f.yaml:5: pool.shards: has no value; remove the key, or set it to an integer from 1 to 64"),
+      "pool:\n  workers:\n",
+      "f.yaml:5: pool.workers: has no value; remove the key, or set it to an integer from 1 to 64"),
     Case(
-      "pool:\n  shards: [1]\n",
-      "f.yaml:5: pool.shards: cannot be a list; expected an integer from 1 to 64"),
+      "pool:\n  workers: [1]\n",
+      "f.yaml:5: pool.workers: cannot be a list; expected an integer from 1 to 64"),
     Case(
-      "pool:\n  shards: {a: 1}\n",
-      "f.yaml:5: pool.shards: cannot contain keys; expected an integer from 1 to 64"),
+      "pool:\n  workers: {a: 1}\n",
+      "f.yaml:5: pool.workers: cannot contain keys; expected an integer from 1 to 64"),
     Case(
       "pool: 5\n",
       "f.yaml:4: pool: is a section and cannot have a value; write its keys indented below it"),
@@ -72,12 +72,12 @@ struct BadInputTests {
       "redis:\n  tls:\n    verify: maybe\n",
       #"f.yaml:6: redis.tls.verify: invalid value "maybe"; expected full, ca or none"#),
     Case(
-      "commands:\n  open:\n    - FLUSHALL\n    - rm -rf /\n",
-      #"f.yaml:7: commands.open: invalid value "rm -rf /"; expected a list of up to 64 items, "#
+      "commands:\n  allow:\n    - FLUSHALL\n    - rm -rf /\n",
+      #"f.yaml:7: commands.allow: invalid value "rm -rf /"; expected a list of up to 64 items, "#
         + "each a command name, such as FLUSHDB or CONFIG|SET"),
     Case(
-      "commands:\n  open: [[A]]\n",
-      "f.yaml:5: commands.open: invalid list item; expected a list of up to 64 items, each a "
+      "commands:\n  allow: [[A]]\n",
+      "f.yaml:5: commands.allow: invalid list item; expected a list of up to 64 items, each a "
         + "command name, such as FLUSHDB or CONFIG|SET"
     ),
     Case(
@@ -86,8 +86,8 @@ struct BadInputTests {
   ]
 
   static let keys: [Case] = [
-    Case("pol:\n  shards: 1\n", "f.yaml:4: unknown key pol; did you mean pool?"),
-    Case("pool:\n  shard: 1\n", "f.yaml:5: unknown key pool.shard; did you mean pool.shards?"),
+    Case("pol:\n  workers: 1\n", "f.yaml:4: unknown key pol; did you mean pool?"),
+    Case("pool:\n  worker: 1\n", "f.yaml:5: unknown key pool.worker; did you mean pool.workers?"),
     Case(
       "pool:\n  waitMilliseconds: 1\n",
       "f.yaml:5: unknown key pool.waitMilliseconds; did you mean failover.waitMilliseconds?"),
@@ -105,16 +105,16 @@ struct BadInputTests {
       "failover:\n  wait: 15s\n",
       "f.yaml:5: unknown key failover.wait; did you mean failover.waitMilliseconds?"),
     Case(
-      "pool.shards: 1\n",
-      "f.yaml:4: unknown key pool.shards; in a file, nest keys in sections instead of using dots"),
+      "pool.workers: 1\n",
+      "f.yaml:4: unknown key pool.workers; in a file, nest keys in sections instead of using dots"),
     Case("? [a]\n: 1\n", "f.yaml:4: a key must be a plain name"),
     Case("pool:\npool:\n", "f.yaml:4: duplicate key pool, repeated on line 5; merge or remove one"),
     Case(
       "replay: strict\nadvanced:\n  replay: strict\n",
       "f.yaml:6: replay: is already set on line 4; remove one of them"),
     Case(
-      "advanced:\n  pool: {shard: 1}\n",
-      "f.yaml:5: unknown key pool.shard; did you mean pool.shards?"),
+      "advanced:\n  pool: {worker: 1}\n",
+      "f.yaml:5: unknown key pool.worker; did you mean pool.workers?"),
     Case(
       "advanced: 5\n",
       "f.yaml:4: advanced: is a section and cannot have a value; write its keys indented below it"),
@@ -131,8 +131,8 @@ struct BadInputTests {
       "redis:\n  tls:\n    enabled: maybe\n    caFile: /nonexistent/ca\n",
       #"f.yaml:6: redis.tls.enabled: invalid value "maybe"; expected true or false"#),
     Case(
-      "repairs:\n  ttlPrefixes:\n    - sess:\n",
-      "f.yaml:5: repairs.ttlPrefixes: invalid list item; expected a list of up to 64 items, each "
+      "rewrites:\n  ttlPrefixes:\n    - sess:\n",
+      "f.yaml:5: rewrites.ttlPrefixes: invalid list item; expected a list of up to 64 items, each "
         + "a prefix of at most 64 bytes, without spaces; quote values that contain a colon"
     ),
     Case(
@@ -183,8 +183,8 @@ struct BadInputTests {
         + "sessions.absoluteSeconds (60)"
     ),
     Case(
-      "pool:\n  sparesPerShard: 65\n",
-      "f.yaml:5: pool.sparesPerShard: pool.sparesPerShard (65) must not exceed "
+      "pool:\n  sparesPerWorker: 65\n",
+      "f.yaml:5: pool.sparesPerWorker: pool.sparesPerWorker (65) must not exceed "
         + "pool.leasedPerWorker (64)"
     ),
     Case(
@@ -234,9 +234,9 @@ struct BadInputTests {
 
   @Test func allProblemsAreReportedTogether() throws {
     let texts = try problems(
-      minimum + "pool:\n  shards: 0\n  shard: 1\nlog:\n  level: x\n",
+      minimum + "pool:\n  workers: 0\n  worker: 1\nlog:\n  level: x\n",
       environment: [
-        "HOLDFAST_POOL_SHARDS": "none", "HOLDFAST_LOG_LEVL": "info",
+        "HOLDFAST_POOL_WORKERS": "none", "HOLDFAST_LOG_LEVL": "info",
         "HOLDFAST_ADVANCED_REPLAY": "strict",
       ],
       flags: [
@@ -245,10 +245,10 @@ struct BadInputTests {
       ])
     #expect(
       texts == [
-        #"f.yaml:5: pool.shards: invalid value "0"; expected an integer from 1 to 64"#,
-        "f.yaml:6: unknown key pool.shard; did you mean pool.shards?",
+        #"f.yaml:5: pool.workers: invalid value "0"; expected an integer from 1 to 64"#,
+        "f.yaml:6: unknown key pool.worker; did you mean pool.workers?",
         #"f.yaml:8: log.level: invalid value "x"; expected debug, info, notice, warning or error"#,
-        "environment variable HOLDFAST_POOL_SHARDS: pool.shards: invalid value \"none\"; "
+        "environment variable HOLDFAST_POOL_WORKERS: pool.workers: invalid value \"none\"; "
           + "expected an integer from 1 to 64",
         "environment variable HOLDFAST_ADVANCED_REPLAY: unknown key; did you mean HOLDFAST_REPLAY?",
         "environment variable HOLDFAST_LOG_LEVL: unknown key; did you mean HOLDFAST_LOG_LEVEL?",

@@ -14,7 +14,7 @@ struct DurabilitySettingsTests {
     let proxy = settings.gateway.proxy
     #expect(settings.durability.writeRule == .inSync(minReplicas: nil))
     #expect(settings.durability.exactlyOnce && proxy.replay == .strict && proxy.closesSubscribers)
-    #expect(settings.fastFailover != .never && settings.repointsReplicas)
+    #expect(settings.usesFastFailover && settings.repointsReplicas)
     #expect(proxy.sessionLeaseMilliseconds > 0 && settings.hostLossMilliseconds == 0)
     #expect(settings.warnings.isEmpty)
   }
@@ -22,7 +22,7 @@ struct DurabilitySettingsTests {
   @Test func aFixedAddressGetsOnlyTheDefaultsThatApply() throws {
     let settings = try load("", flags: address)
     #expect(settings.durability.replicas == .connected && !settings.durability.exactlyOnce)
-    #expect(settings.fastFailover == .never && settings.gateway.proxy.sessionLeaseMilliseconds == 0)
+    #expect(!settings.usesFastFailover && settings.gateway.proxy.sessionLeaseMilliseconds == 0)
     #expect(try load("durability: {replicas: 2}", flags: address).durability.replicas == .count(2))
   }
 
@@ -48,7 +48,7 @@ struct DurabilitySettingsTests {
   }
 
   @Test func onlyUnsetKeysCountAsChangedDefaults() throws {
-    let changed = try load(minimum + "failover: {hasten: never}").changedDefaults
+    let changed = try load(minimum + "failover: {fastFailover: false}").changedDefaults
     #expect(changed.contains { $0 == ("durability.mode", "async", "replicated") })
     #expect(changed.count == 9 && !changed.contains { $0.key == "failover.fastFailover" })
     #expect(try !load("", flags: address).changedDefaults.contains { $0.key.hasSuffix("Once") })

@@ -8,9 +8,9 @@ enum ReferenceTables {
   /// Each table with the name of its marker in the page.
   static var all: [(name: String, text: String)] {
     // The two TLS sections share a table.
-    let keys = KeyTable.current.filter { !$0.path.hasPrefix("sentinel.tls.") }
+    let keys = KeyTable.all.filter { !$0.path.hasPrefix("sentinel.tls.") }
     return Dictionary(grouping: keys, by: table).sorted { $0.key < $1.key }
-      .map { ($0.key, text(of: $0.value)) } + [("older-names", olderNames)]
+      .map { ($0.key, text(of: $0.value)) }
   }
 
   private static func table(of key: Key) -> String {
@@ -28,11 +28,6 @@ enum ReferenceTables {
       + rows.joined()
   }
 
-  private static var olderNames: String {
-    "| Older name | Current name |\n|---|---|\n"
-      + ManPage.olderNames.map { row([$0.old, $0.new]) }.joined()
-  }
-
   private static func row(_ cells: [String]) -> String {
     "| " + cells.map { $0.replacing("|", with: "\\|") }.joined(separator: " | ") + " |\n"
   }
@@ -47,22 +42,10 @@ enum ManPage {
     key.path == "replay" ? "failover" : String(key.path.prefix { $0 != "." })
   }
 
-  /// Each renamed key in Markdown, with its default if the two names spell values differently.
-  static var olderNames: [(old: String, new: String)] {
-    zip(KeyTable.renamed, KeyTable.aliases).map { old, new in
-      guard old.type != new.type else { return ("`\(old.path)`", "`\(new.path)`") }
-      let values = ["false", "true"].compactMap { text -> String? in
-        var settings = Settings()
-        return new.assign([text], &settings) == nil ? old.text(settings) : nil
-      }
-      return ("`\(old.path)`: \(listed(values, joiner: "or"))", "`\(new.path)`: false or true")
-    }
-  }
-
   static var text: String {
     var page = introduction
     var chapter = ""
-    let keys = KeyTable.current
+    let keys = KeyTable.all
     for key in keys.filter({ !$0.isAdvanced }) + keys.filter(\.isAdvanced) {
       let name = key.isAdvanced ? "ADVANCED" : section(of: key).uppercased()
       if name != chapter { page += ".SH \(name)\n" }
@@ -72,9 +55,6 @@ enum ManPage {
       page += ".br\n" + roff("Value: \(key.allowed).") + ".br\n"
       page += roff(initial + (key.needsRestart ? " Needs a restart." : " Applied by a reload."))
     }
-    page += ".SH OLDER NAMES\nThese names remain valid.\n"
-    page += "Setting both names to different values in one source is an error.\n"
-    for (old, new) in olderNames { page += ".TP\n" + roff(old) + roff("Now \(new).") }
     return page + ".SH SEE ALSO\n.BR holdfastd (8),\n.BR holdfast (1)\n"
   }
 

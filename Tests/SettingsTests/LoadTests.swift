@@ -32,11 +32,11 @@ struct LoadTests {
   }
 
   @Test func flagsBeforeEnvironmentBeforeFileBeforeDefaults() throws {
-    let file = minimum + "pool: {shards: 2, linksPerShard: 3, sparesPerShard: 5}\n"
+    let file = minimum + "pool: {workers: 2, linksPerWorker: 3, sparesPerWorker: 5}\n"
     let settings = try load(
       file,
-      environment: ["HOLDFAST_POOL_LINKS_PER_SHARD": "7", "HOLDFAST_POOL_SPARES_PER_SHARD": "8"],
-      flags: [("pool.sparesPerShard", "9"), ("pool.sparesPerShard", "10")])
+      environment: ["HOLDFAST_POOL_LINKS_PER_WORKER": "7", "HOLDFAST_POOL_SPARES_PER_WORKER": "8"],
+      flags: [("pool.sparesPerWorker", "9"), ("pool.sparesPerWorker", "10")])
     #expect(settings.gateway.workerCount == 2)
     #expect(settings.gateway.proxy.linksPerGroup == 7)
     #expect(settings.gateway.proxy.sparesMax == 10)
@@ -52,7 +52,7 @@ struct LoadTests {
 
   @Test func anotherFileReplacesTheDefaultOne() throws {
     let folder = try TestDirectory()
-    let other = try folder.write("default.yaml", "pool: {shards: 3}\n")
+    let other = try folder.write("default.yaml", "pool: {workers: 3}\n")
     let path = try folder.write("f.yaml", minimum)
     let reader = try Settings.resolve(file: path, environment: [:], flags: [], defaultFile: other)
     #expect(reader.settings.gateway.workerCount == 1)
@@ -129,7 +129,7 @@ struct LoadTests {
   }
 
   @Test func commandsAreNormalised() throws {
-    let settings = try load(minimum + "commands:\n  open: [flushall, config set, Config|Get]\n")
+    let settings = try load(minimum + "commands:\n  allow: [flushall, config set, Config|Get]\n")
     #expect(settings.commands.open == ["FLUSHALL", "CONFIG|SET", "CONFIG|GET"])
   }
 
@@ -139,7 +139,7 @@ struct LoadTests {
 
   @Test func anEmptyVariableEmptiesAList() throws {
     let settings = try load(
-      minimum + "commands: {open: [KEYS]}\n", environment: ["HOLDFAST_COMMANDS_OPEN": ""])
+      minimum + "commands: {allow: [KEYS]}\n", environment: ["HOLDFAST_COMMANDS_ALLOW": ""])
     #expect(settings.commands.open == [])
   }
 
@@ -183,9 +183,7 @@ struct LoadTests {
     let lines = text.split(separator: "\n")
     let split = try #require(lines.firstIndex(of: "# advanced"))
     #expect(lines[..<split].count == KeyTable.all.count { !$0.isAdvanced })
-    let older = try #require(lines.firstIndex(of: "# older names"))
-    #expect(lines[(split + 1)..<older].count == KeyTable.all.count { $0.isAdvanced })
-    #expect(lines[(older + 1)...].count == KeyTable.aliases.count)
+    #expect(lines[(split + 1)...].count == KeyTable.all.count { $0.isAdvanced })
     #expect(lines.contains("listen.path: /x/y  # flag --listen"))
     #expect(lines.contains("replay: strict  # environment variable HOLDFAST_REPLAY"))
     #expect(lines.contains("sentinel.addresses: [10.0.0.1:26379]  # \(path):2"))

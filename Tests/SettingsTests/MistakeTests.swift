@@ -49,7 +49,7 @@ struct MistakeTests {
   }
 
   @Test(arguments: [
-    "commands: {allow: [FLUSHAL]}", "commands: {open: flushdb flushal}",
+    "commands: {allow: [FLUSHAL]}", "commands: {allow: flushdb flushal}",
     "access: {rules: [uid=1 commands=FLUSHAL]}",
   ])
   func aMisspelledCommandGetsASuggestion(yaml: String) throws {
@@ -59,8 +59,8 @@ struct MistakeTests {
   }
 
   /// This is not an error, because earlier releases start with such a file.
-  @Test(arguments: ["open", "allow"]) func aCommandThatCannotBeAllowedIsLogged(key: String) throws {
-    let warnings = try load(minimum + "commands: {\(key): [FLUSHDB, CLIENT KILL]}").inputWarnings
+  @Test func aCommandThatCannotBeAllowedIsLogged() throws {
+    let warnings = try load(minimum + "commands: {allow: [FLUSHDB, CLIENT KILL]}").inputWarnings
     #expect(warnings.count == 1)
     #expect(warnings.joined().hasPrefix("commands.allow: CLIENT|KILL cannot be allowed"))
   }

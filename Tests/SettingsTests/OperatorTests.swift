@@ -93,7 +93,7 @@ struct OperatorSettingsTests {
   @Test func warnsAboutSettingsWithoutEffect() throws {
     let idle =
       "redis: {tls: {verify: full}}\nlocks: {scope: connection}\n"
-      + "repairs: {ttlSeconds: 60, tombstoneSeconds: 60}\n"
+      + "rewrites: {ttlSeconds: 60, tombstoneSeconds: 60}\n"
     #expect(
       try load(minimum + idle).warnings == [
         "redis.tls.verify: has no effect without redis.tls.enabled",
@@ -128,7 +128,7 @@ struct OperatorSettingsTests {
     new.sentinel.master = "other"
     let change = old.difference(to: new)
     #expect(change.live == ["failover.waitMilliseconds"])
-    #expect(change.restart == ["sentinel.master", "pool.shards"])
+    #expect(change.restart == ["sentinel.master", "pool.workers"])
     #expect(change.effective.gateway.proxy.waitMilliseconds == 1)
     #expect(change.effective.gateway.workerCount == old.gateway.workerCount)
     #expect(old.difference(to: old).live.isEmpty)

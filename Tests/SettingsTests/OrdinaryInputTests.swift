@@ -68,11 +68,11 @@ struct OrdinaryInputTests {
     ("log.level", "INFO", "info"), ("log.level", "warn", "warning"),
     ("sessions.idleSeconds", "30m", "1800"), ("sessions.idleSeconds", "1h30m", "5400"),
     ("failover.waitMilliseconds", "1.5s", "1500"), ("limits.requestBytes", "1.5Mi", "1536KiB"),
-    ("pool.shards", "\"2\"", "2"), ("pool.shards", " 2\r", "2"),
-    ("repairs.ttlPrefixes", "[sess:]", #"["sess:"]"#), ("locks.prefixes", "a b", "[a, b]"),
+    ("pool.workers", "\"2\"", "2"), ("pool.workers", " 2\r", "2"),
+    ("rewrites.ttlPrefixes", "[sess:]", #"["sess:"]"#), ("locks.prefixes", "a b", "[a, b]"),
     ("locks.prefixes", "a; b,", "[a, b]"), ("locks.prefixes", "[]", "[]"),
-    ("commands.open", "flushdb config set keys", "[FLUSHDB, CONFIG|SET, KEYS]"),
-    ("commands.open", "FLUSHDB FLUSHALL", "[FLUSHDB, FLUSHALL]"),
+    ("commands.allow", "flushdb config set keys", "[FLUSHDB, CONFIG|SET, KEYS]"),
+    ("commands.allow", "FLUSHDB FLUSHALL", "[FLUSHDB, FLUSHALL]"),
     ("redis.address", "cache", "cache:6379"), ("redis.address", "[::1]", "[::1]:6379"),
     ("redis.address", "fd00::1", "[fd00::1]:6379"), ("redis.address", "valkey://h/", "h:6379"),
     ("sentinel.addresses", "a b:1;10.0.0.1", "[a:26379, b:1, 10.0.0.1:26379]"),
@@ -164,7 +164,7 @@ struct OrdinaryInputTests {
   }
 
   @Test(arguments: [
-    ("HOLDFAST_REPAIRS_TOMBSTONE_PREFIXES", "sess:*", "not a pattern"),
+    ("HOLDFAST_REWRITES_TOMBSTONE_PREFIXES", "sess:*", "not a pattern"),
     ("HOLDFAST_LOCKS_PREFIXES", "a;b", "one literal prefix"),
     ("HOLDFAST_ACCESS_RULES", "uid=1 keys=a*", "not a pattern"),
     ("HOLDFAST_ACCESS_RULES", "uid=1 uid=2", "repeats a field"),

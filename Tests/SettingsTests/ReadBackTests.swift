@@ -60,7 +60,7 @@ struct ReadBackTests {
   }
 
   @Test func theWholeOutputIsASettingsFile() throws {
-    let yaml = minimum + "sessions: {prefix: 'shop:'}\nrepairs: {ttlPrefixes: ['sess:']}\n"
+    let yaml = minimum + "sessions: {prefix: 'shop:'}\nrewrites: {ttlPrefixes: ['sess:']}\n"
     let path = try TestDirectory().write("f.yaml", yaml)
     let output = try Settings.explain(file: path, environment: [:], flags: [])
     #expect(try load(output + "\nthese settings are ok\n") == load(yaml))

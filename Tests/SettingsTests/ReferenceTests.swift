@@ -25,7 +25,7 @@ struct ReferenceTests {
   @Test func theReferenceHasEveryKeyWithItsDefaultAndReloadBehavior() throws {
     let rows = try Project.text("Sources/Documentation/reference/configuration.md")
       .split(separator: "\n")
-    for key in KeyTable.current {
+    for key in KeyTable.all {
       let path = key.path.replacing("sentinel.tls.", with: "redis.tls.")
       let row = try #require(rows.first { $0.hasPrefix("| `\(path)` |") }, "\(path)")
       let initial = key.text(Settings()).map { "`\($0)`" } ?? ""
@@ -40,8 +40,8 @@ struct ReferenceTests {
         entries[String(entry.prefix { $0 != "\n" })] = (chapter.prefix { $0 != "\n" }, entry)
       }
     }
-    #expect(Set(entries.keys) == Set(KeyTable.current.map(\.path)))
-    for key in KeyTable.current {
+    #expect(Set(entries.keys) == Set(KeyTable.all.map(\.path)))
+    for key in KeyTable.all {
       let (chapter, text) = try #require(entries[key.path])
       let section = key.path.prefix { $0 != "." }.uppercased()
       #expect(chapter == (key.isAdvanced ? "ADVANCED" : section), "\(key.path)")
@@ -59,7 +59,6 @@ struct ReferenceTests {
     reader.read(yaml: shipped.replacing(/#(\w+:)/) { $0.1 }, path: "f.yaml")
     #expect(reader.problems == [])
     #expect(reader.sources.count == shipped.matches(of: /#\w+:/).count)
-    #expect(Set(reader.settings.sourcesByName.keys).isSubset(of: KeyTable.current.map(\.path)))
     #expect(reader.settings.sentinel.addresses.count == 3)
 
     let flags = [(key: "sentinel.addresses", value: "a:1"), (key: "sentinel.master", value: "m")]
@@ -89,16 +88,16 @@ struct ReferenceTests {
     "redis.addressMap": "[a:1=b:2, a:3=b:4]",
     "redis.address": "h:6379", "redis.database": "7", "redis.username": "u",
     "redis.passwordFile": "/p", "redis.connectTimeoutMilliseconds": "77",
-    "redis.commandTimeoutMilliseconds": "777", "pool.shards": "7", "pool.linksPerShard": "7",
-    "pool.blockingPerWorker": "7", "pool.sparesPerShard": "7", "pool.leasedPerShard": "7",
+    "redis.commandTimeoutMilliseconds": "777", "pool.workers": "7", "pool.linksPerWorker": "7",
+    "pool.blockingPerWorker": "7", "pool.sparesPerWorker": "7", "pool.leasedPerWorker": "7",
     "pool.checkIdleMilliseconds": "777",
     "failover.waitMilliseconds": "7", "failover.earlyCutOver": "crash",
-    "failover.provisionalMilliseconds": "777", "failover.hasten": "never",
+    "failover.provisionalMilliseconds": "777", "failover.fastFailover": "false",
     "failover.safeRestarts": "true",
-    "failover.hopeless": "wait", "failover.repointReplicas": "false",
+    "failover.whenImpossible": "wait", "failover.repointReplicas": "false",
     "failover.avoidSlowNodes": "true", "failover.spreadMasters": "true",
     "failover.sessionLeaseMilliseconds": "7000", "failover.onLostSubscription": "restore",
-    "failover.slowReads": "fail", "failover.lostPops": "uncertain",
+    "failover.slowReads": "fail", "failover.onLostBlockingReply": "uncertain",
     "failover.hostLossMilliseconds": "777",
     "durability.exactlyOnce": "false", "durability.mode": "async",
     "durability.minReplicas": "2",
@@ -116,19 +115,19 @@ struct ReferenceTests {
     "metrics.listen": "127.0.0.1:9736", "metrics.passwordFile": "/p",
     "metrics.certificateFile": "/c", "metrics.keyFile": "/k", "locks.prefixes": "[a_, b_]",
     "locks.scope": "connection",
-    "locks.holdMilliseconds": "7", "limits.clients": "7",
+    "locks.maxWaitMilliseconds": "7", "limits.clients": "7",
     "limits.requestBytes": "7MiB", "limits.requestArguments": "7", "limits.inFlightPerClient": "7",
     "limits.inFlightBytesPerClient": "7MiB", "limits.inFlightTotal": "7",
     "limits.inFlightBytesTotal": "7GiB", "limits.outputBytesPerClient": "7MiB",
     "limits.outputBytesTotal": "7GiB", "limits.largeReadBytesPerSecond": "7MiB",
-    "limits.idleClientSeconds": "7", "commands.open": "[KEYS, CONFIG|SET]",
+    "limits.idleClientSeconds": "7", "commands.allow": "[KEYS, CONFIG|SET]",
     "listen.passwordFile": "/p", "tcp.address": "127.0.0.1:6390", "tcp.passwordFile": "/p",
     "tcp.tls": "true", "tcp.certificateFile": "/c", "tcp.keyFile": "/k",
-    "repairs.ttlPrefixes": "[a_, b_]", "repairs.ttlSeconds": "7",
-    "repairs.tombstonePrefixes": "[a_]", "repairs.tombstoneSeconds": "7",
+    "rewrites.ttlPrefixes": "[a_, b_]", "rewrites.ttlSeconds": "7",
+    "rewrites.tombstonePrefixes": "[a_]", "rewrites.tombstoneSeconds": "7",
     "commands.keyspaceEvents": "true", "commands.countCrossSlot": "true",
     "commands.keysMax": "7", "shutdown.drainMilliseconds": "7", "log.level": "debug",
-    "log.format": "json", "metrics.legacyLabels": "true",
+    "log.format": "json",
   ].merging(
     ["sentinel", "redis"].flatMap { section in
       [

@@ -11,7 +11,7 @@ extension MonitorConfiguration {
     settings.urgentProbeMilliseconds = Backoff.jittered(timings.urgentPollMilliseconds)
     settings.hopelessAfterMilliseconds = timings.hopelessAfterMilliseconds
     settings.earlyCutOver = earlyCutOver
-    settings.fastFailover = fastFailover
+    settings.usesFastFailover = usesFastFailover
     settings.hostLoss = hostLoss
     settings.repointsReplicas = repointsReplicas
     settings.whenHopeless = whenHopeless

@@ -85,7 +85,7 @@ package struct MonitorConfiguration: Sendable {
   /// Whether a promoted replica is used before a sentinel reports it.
   package var earlyCutOver: EarlyCutOver
   /// Whether to trigger a failover when the master is provably dead.
-  package var fastFailover: FastFailoverMode
+  package var usesFastFailover: Bool
   /// What happens to requests while failover is impossible.
   package var whenHopeless: WhenHopeless
   /// Nil unless a master whose host is silent is replaced.
@@ -122,7 +122,7 @@ package struct MonitorConfiguration: Sendable {
     names: NameResolver = NameResolver(),
     timings: Timings = Timings(),
     earlyCutOver: EarlyCutOver = .always,
-    fastFailover: FastFailoverMode = .never,
+    usesFastFailover: Bool = false,
     whenHopeless: WhenHopeless = .fail
   ) {
     self.mode = mode
@@ -133,7 +133,7 @@ package struct MonitorConfiguration: Sendable {
     self.names = names
     self.timings = timings
     self.earlyCutOver = earlyCutOver
-    self.fastFailover = fastFailover
+    self.usesFastFailover = usesFastFailover
     self.whenHopeless = whenHopeless
   }
 }

@@ -87,7 +87,7 @@ extension Snapshot {
     } else {
       facts.masterName = settings.sentinel.master
     }
-    facts.usesFastFailover = settings.fastFailover != .never
+    facts.usesFastFailover = settings.usesFastFailover
     facts.hasSafeRestarts = settings.hasSafeRestarts
     return facts
   }

@@ -5,9 +5,9 @@ import Sessions
 
 /// What new settings mean for a running daemon.
 package struct SettingsChange: Sendable, Equatable {
-  /// Changed keys that a reload applies, under their released names.
+  /// Changed keys that a reload applies.
   package let live: [String]
-  /// Changed keys that need a restart, under their released names.
+  /// Changed keys that need a restart.
   package let restart: [String]
   /// The new settings, except that keys that need a restart keep their old values.
   package let effective: Settings
@@ -27,9 +27,6 @@ extension Settings {
     for key in changed where key.needsRestart {
       key.copy(self, &effective)
       effective.sources[key.path] = sources[key.path]
-      for name in [key.path, KeyTable.currentName(of: key.path)] {
-        effective.sourcesByName[name] = sourcesByName[name]
-      }
     }
     return SettingsChange(
       live: changed.filter { !$0.needsRestart }.map(\.path),

@@ -3,7 +3,7 @@ import Failover
 
 /// Gives `holdfast init` the daemon's own parsers, without the checks for a complete configuration.
 package enum Draft {
-  /// A setting that a file contains, under its current name.
+  /// A setting that a file contains.
   package struct Entry: Sendable, Equatable {
     package let key: String
     /// The value as YAML on one line.
@@ -20,11 +20,13 @@ package enum Draft {
     reader.applyImplied()
     reader.applyTopologyDefaults()
     let defaults = reader.settings.defaults
-    let entries = KeyTable.current.compactMap { key -> Entry? in
-      guard reader.sources[key.id] != nil, let text = key.text(reader.settings) else { return nil }
+    let entries = KeyTable.all.compactMap { key -> Entry? in
+      guard reader.sources[key.path] != nil, let text = key.text(reader.settings) else {
+        return nil
+      }
       let isDefault = text == key.text(defaults)
       // An invalid value leaves the default in place.
-      if isDefault, reader.problems.contains(where: { $0.key == key.id }) { return nil }
+      if isDefault, reader.problems.contains(where: { $0.key == key.path }) { return nil }
       return Entry(key: key.path, value: key.isList ? text : scalar(text), isDefault: isDefault)
     }
     return (reader.settings, entries, reader.problems.map(\.text))

@@ -26,12 +26,13 @@ extension Reader {
 
   mutating func read(yaml: String, path: String) {
     if let entries = Listing.entries(yaml) {
-      // A listing has a renamed setting under both names, and people edit only one of them.
-      let defaults = settings
-      let edited = Set(entries.filter { $0.value != $0.key.text(defaults) }.map(\.key.id))
-      for entry in entries where !hasTooManyProblems {
-        if edited.contains(entry.key.id), entry.value == entry.key.text(defaults) { continue }
-        apply(entry.value, to: entry.key, from: .file(path: path, line: entry.line))
+      for (name, value, line) in entries where !hasTooManyProblems {
+        let source = Source.file(path: path, line: line)
+        if let key = KeyTable.byPath[name] {
+          apply(value, to: key, from: source)
+        } else {
+          problems.append(.init("\(source): unknown key \(name)\(Self.hint(for: name))", key: name))
+        }
       }
       return
     }
@@ -75,7 +76,7 @@ extension Reader {
       let isKeyOfPrevious =
         value.text != nil && !value.isNothing && homes == previousSection.map { ["\($0).\(word)"] }
       if let key = KeyTable.byPath[path], !isDotted {
-        if sources[key.id] != nil, case .file(_, let line)? = settings.sourcesByName[path] {
+        if case .file(_, let line)? = sources[path] {
           complain(at: source, path, "is already set on line \(line); remove one of them")
         } else {
           read(value, of: key, at: source, file: file)

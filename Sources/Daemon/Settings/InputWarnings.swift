@@ -9,7 +9,7 @@ extension Settings {
     var warnings = readerWarnings
     func warn(_ path: String, _ text: String) {
       let place = sources[path].map { " (\($0))" } ?? ""
-      warnings.append("\(KeyTable.currentName(of: path)): \(text)\(place)")
+      warnings.append("\(path): \(text)\(place)")
     }
     for key in KeyTable.all where !key.isList {
       guard let text = key.text(self) else { continue }
@@ -22,8 +22,8 @@ extension Settings {
       }
     }
     let prefixes: [(String, [[UInt8]])] = [
-      ("locks.prefixes", locks.prefixes), ("repairs.ttlPrefixes", rewrites.ttlPrefixes),
-      ("repairs.tombstonePrefixes", rewrites.tombstonePrefixes),
+      ("locks.prefixes", locks.prefixes), ("rewrites.ttlPrefixes", rewrites.ttlPrefixes),
+      ("rewrites.tombstonePrefixes", rewrites.tombstonePrefixes),
       ("access.rules", access.rules.flatMap(\.keys).map { Array($0.utf8) }),
     ]
     for (path, list) in prefixes {
@@ -38,7 +38,7 @@ extension Settings {
     {
       warn("durability.replicas", "in-sync has no effect unless durability.mode is replicated")
     }
-    for text in commands.open.compactMap(CommandNames.warning) { warn("commands.open", text) }
+    for text in commands.open.compactMap(CommandNames.warning) { warn("commands.allow", text) }
     for rule in access.rules {
       let fields = rule.text.split(separator: " ").map { word in word.prefix { $0 != "=" } }
       guard Set(fields).count < fields.count else { continue }
@@ -85,15 +85,12 @@ extension Reader {
       variable != "HOLDFAST_PASSWORD_FILE"
     else { return }
     let name = String(upper.dropFirst(prefix.count))
-    let known = (KeyTable.all + KeyTable.aliases).map {
-      String($0.variable.dropFirst("HOLDFAST_".count))
-    }
+    let known = KeyTable.all.map { String($0.variable.dropFirst("HOLDFAST_".count)) }
     let flags = [
       "SENTINELS": "SENTINEL_ADDRESSES", "REDIS": "REDIS_ADDRESS", "LISTEN": "LISTEN_PATH",
       "CLUSTER": "CLUSTER_ADDRESSES",
     ]
-    let older = KeyTable.renamed.map(\.variable)
-    let endings = known.filter { $0.hasSuffix("_" + name) && !older.contains("HOLDFAST_" + $0) }
+    let endings = known.filter { $0.hasSuffix("_" + name) }
     let meant =
       flags[name] ?? Nearest.candidate(to: name, among: known)
       ?? (endings.count == 1 ? endings.first : nil)

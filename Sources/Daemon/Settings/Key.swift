@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// One name of a setting, with everything that parsing, error messages and the reference need.
+/// A setting, with everything that parsing, error messages and the reference need.
 struct Key: Sendable {
-  /// The setting's released path, which an alias shares with the key that it renames.
-  let id: String
   /// The sections and the name, joined by dots.
-  var path: String
+  let path: String
   /// The value's unit; nil for plain numbers, keywords and lists.
   let unit: String?
   /// A description that fits in a table cell.
@@ -13,16 +11,16 @@ struct Key: Sendable {
   /// Further advice for the man page.
   let details: String?
   /// A short name for the value's type.
-  var type: String
+  let type: String
   /// The valid values, phrased to follow "expected".
-  var allowed: String
+  let allowed: String
   let isList: Bool
   /// Whether the default suits nearly every site. Listings show such keys separately.
   let isAdvanced: Bool
   /// Sets the value. Returns the index of the first invalid text, or nil on success.
-  var assign: @Sendable (_ texts: [String], inout Settings) -> Int?
+  let assign: @Sendable (_ texts: [String], inout Settings) -> Int?
   /// The value in the form that ``assign`` accepts; nil if the key is unset.
-  var text: @Sendable (Settings) -> String?
+  let text: @Sendable (Settings) -> String?
   /// Copies the value from other settings.
   let copy: @Sendable (_ source: Settings, inout Settings) -> Void
   /// Whether the daemon reads the key only at startup.
@@ -51,7 +49,7 @@ struct Field<Section>: Sendable {
     self.make = { section, base in
       let path = section.isEmpty ? name : "\(section).\(name)"
       return Key(
-        id: path, path: path, unit: unit, doc: doc, details: details, type: format.type,
+        path: path, unit: unit, doc: doc, details: details, type: format.type,
         allowed: format.allowed, isList: format.isList, isAdvanced: isAdvanced,
         assign: { texts, settings in
           switch format.parse(texts) {

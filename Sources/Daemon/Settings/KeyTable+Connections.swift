@@ -186,35 +186,35 @@ extension KeyTable {
 
   static let pool: [Field<GatewayConfiguration>] = [
     Field(
-      "shards", \.workerCount, .integer(1...64), unit: "workers",
+      "workers", \.workerCount, .integer(1...64), unit: "workers",
       "Number of event-loop threads, each with its own connections.",
       details:
         "One worker handles tens of thousands of requests per second. Add more, up to the number "
         + "of cores, if a worker uses 100% CPU."
     ),
     Field(
-      "linksPerShard", \.proxy.linksPerGroup, .integer(1...64), unit: "connections",
+      "linksPerWorker", \.proxy.linksPerGroup, .integer(1...64), unit: "connections",
       "Shared connections per database and protocol version in use.",
       details:
         "With the spares and one monitoring connection, the defaults give 7 to 13 connections per "
         + "host for one or two databases.",
       isAdvanced: true),
     Field(
-      "sparesPerShard", \.proxy.sparesMax, .integer(0...256), unit: "connections",
+      "sparesPerWorker", \.proxy.sparesMax, .integer(0...256), unit: "connections",
       "Idle connections kept ready for transactions, blocking commands and subscriptions.",
       details:
         "Increase it if many clients use `MULTI` or `BLPOP` at the same time. After a failover, "
         + "Holdfast opens one immediately, then another about every 2 s or on demand.",
       isAdvanced: true),
     Field(
-      "leasedPerShard", \.proxy.leasesMax, .integer(1...4096), unit: "connections",
+      "leasedPerWorker", \.proxy.leasesMax, .integer(1...4096), unit: "connections",
       "Maximum dedicated connections, other than those of `pool.blockingPerWorker`. Further "
         + "clients wait up to `failover.waitMilliseconds`, then get `OVERLOADED`.",
       details: "Redis's `maxclients` must cover the total for all hosts."),
     Field(
       "blockingPerWorker", \.proxy.blockingMax, .integer(0...16_384), unit: "connections",
       "Maximum dedicated connections for blocking commands and subscriptions. With 0, they count "
-        + "toward `pool.leasedPerWorker`. Defaults to 0 if you set that limit.",
+        + "toward `pool.leasedPerWorker`.",
       details: "Allow one for each subscriber and for each idle job worker."),
     Field(
       "checkIdleMilliseconds", \.proxy.checkIdleMilliseconds, .milliseconds(100...600_000),
@@ -235,7 +235,7 @@ extension KeyTable {
         "Keep it above `down-after-milliseconds` plus 3 s, and below your web server's timeout. "
         + "The reply to a write waits for at least 1 s while the master is being verified."),
     Field(
-      "lostPops", \.gateway.proxy.areLostPopsClosed,
+      "onLostBlockingReply", \.gateway.proxy.areLostPopsClosed,
       .one(of: [("close", true), ("uncertain", false)]),
       "When a crash makes a blocking client's command uncertain: close the connection, or reply "
         + "`UNCERTAIN`.",
@@ -274,7 +274,7 @@ extension KeyTable {
         + "them.",
       isAdvanced: true),
     Field(
-      "hasten", \.fastFailover, .choice,
+      "fastFailover", \.usesFastFailover, .flag,
       "Send `SENTINEL FAILOVER` as soon as the master refuses connections and the sentinels have "
         + "lost it too. On a cluster, send `CLUSTER FAILOVER FORCE` to the best replica. Also "
         + "replace a master that restarts with older data or cannot save to disk.",
@@ -334,7 +334,7 @@ extension KeyTable {
         + "guides/switchover.md in the manual."
     ),
     Field(
-      "hopeless", \.whenHopeless, .choice,
+      "whenImpossible", \.whenHopeless, .choice,
       "When no failover is possible: fail immediately with `NOMASTER` and the reason, or wait as "
         + "usual.",
       details:

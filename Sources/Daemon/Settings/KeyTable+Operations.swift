@@ -84,7 +84,7 @@ extension KeyTable {
         + "`KEYS`, `ROLE` and `TIME`. For tests only.",
       isAdvanced: true),
     Field(
-      "open", \.open, .list(of: .command),
+      "allow", \.open, .list(of: .command),
       "Dangerous commands to allow, such as `FLUSHALL`, `MONITOR` or `CONFIG|SET`.",
       details:
         "`SCRIPT|KILL` and `FUNCTION|KILL` work even while a script keeps Redis busy. Commands "
@@ -147,11 +147,6 @@ extension KeyTable {
     Field(
       "keyFile", \.keyFile, .optional(.path()),
       "Private key for the certificate (PEM)."),
-    Field(
-      "legacyLabels", \.hasLegacyLabels, .flag,
-      "Export `holdfast_links` and `holdfast_locks_total` with the label values of release "
-        + "0.1.0.",
-      details: "See upgrading.md in the manual."),
   ]
 
   static let shutdown: [Field<Settings>] = [

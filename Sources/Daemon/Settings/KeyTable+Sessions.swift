@@ -102,7 +102,7 @@ extension KeyTable {
         + "connection per request."
     ),
     Field(
-      "holdMilliseconds", \.waitMilliseconds, .milliseconds(0...60_000), unit: "milliseconds",
+      "maxWaitMilliseconds", \.waitMilliseconds, .milliseconds(0...60_000), unit: "milliseconds",
       "How long Holdfast retries a contended lock, in arrival order, before reporting failure to "
         + "the driver.",
       details: "With Debian's defaults, phpredis itself gives up after 22 ms."),

@@ -7,7 +7,6 @@ import Systemd
 
 /// The table of settings. A key's default is the initial value of the property that its row names.
 enum KeyTable {
-  /// Every key under its released name.
   static let all: [Key] = [
     section("listen", \.listen, listen, needsRestart: true),
     section("tcp", \.tcp, tcp, needsRestart: true),
@@ -25,7 +24,7 @@ enum KeyTable {
     section("durability", \.durability, durability),
     section("sessions", \.gateway.proxy.sessions, sessions),
     section("sessions", \.gateway.locks, sessionLocks), section("sessions", \.self, sessionKeys),
-    section("locks", \.locks, locks), section("repairs", \.rewrites, rewrites),
+    section("locks", \.locks, locks), section("rewrites", \.rewrites, rewrites),
     section("limits", \.gateway.proxy, limits),
     section("commands", \.commands, commands),
     section("commands", \.gateway.proxy, openCommands),
@@ -35,15 +34,15 @@ enum KeyTable {
     section("log", \.self, [logFormat], needsRestart: true),
   ].flatMap { $0 }
 
-  /// Every key under each of its names.
   static let byPath: [String: Key] = Dictionary(
-    (all + aliases).map { ($0.path, $0) }, uniquingKeysWith: { first, _ in first })
+    all.map { ($0.path, $0) }, uniquingKeysWith: { first, _ in first })
 
-  /// The paths of all sections, including `sentinel.tls`, ``advanced`` and older names.
-  static let sections = paths(ofSectionsWith: all + aliases).union([advanced])
-
-  /// The sections that the manual documents.
-  static let currentSections = paths(ofSectionsWith: current)
+  /// The paths of all sections, including `sentinel.tls` and ``advanced``.
+  static let sections = Set(
+    all.flatMap { key -> [String] in
+      let parts = key.path.split(separator: ".").dropLast()
+      return parts.indices.map { parts[...$0].joined(separator: ".") }
+    } + [advanced])
 
   /// An optional wrapper in files for rarely used keys. It is not part of a key's path, and it
   /// accepts every key.
@@ -67,14 +66,6 @@ enum KeyTable {
       default: name += String(scalar).uppercased()
       }
     }
-  }
-
-  private static func paths(ofSectionsWith keys: [Key]) -> Set<String> {
-    Set(
-      keys.flatMap { key -> [String] in
-        let parts = key.path.split(separator: ".").dropLast()
-        return parts.indices.map { parts[...$0].joined(separator: ".") }
-      })
   }
 
   private static func section<Section>(

@@ -15,22 +15,23 @@ enum Listing {
   }
 
   /// The settings in a listing; nil if the text has any other kind of line.
-  static func entries(_ text: String) -> [(key: Key, value: String, line: Int)]? {
-    var entries: [(key: Key, value: String, line: Int)] = []
+  static func entries(_ text: String) -> [(path: String, value: String, line: Int)]? {
+    var entries: [(path: String, value: String, line: Int)] = []
     for (index, bytes) in FileText.lines(text.utf8).enumerated() {
       let line = String(decoding: bytes, as: UTF8.self)
       let ignored = ["#", "warning: ", "these settings are ok"]
       if line.isEmpty || ignored.contains(where: { line.hasPrefix($0) }) { continue }
       let path = bytes.prefix { $0 != UInt8(ascii: ":") }
-      guard let key = KeyTable.byPath[String(decoding: path, as: UTF8.self)],
+      let name = String(decoding: path, as: UTF8.self)
+      guard KeyTable.byPath[name] != nil || RemovedKeys.hint(for: name) != nil,
         let comment = bytes.ranges(of: Array("  # ".utf8)).last,
         comment.lowerBound >= path.count + 2,
         isSource(String(decoding: bytes[comment.upperBound...], as: UTF8.self))
       else { return nil }
       let value = String(decoding: bytes[(path.count + 2)..<comment.lowerBound], as: UTF8.self)
-      entries.append((key, value, index + 1))
+      entries.append((name, value, index + 1))
     }
-    return entries.contains { $0.key.path.contains(".") } ? entries : nil
+    return entries.contains { $0.path.contains(".") } ? entries : nil
   }
 
   private static func isSource(_ text: String) -> Bool {

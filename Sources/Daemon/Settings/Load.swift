@@ -17,8 +17,7 @@ extension Settings {
     try resolve(file: file, environment: environment, flags: flags).settings
   }
 
-  /// The output of `--check-config`: each key with its value and source, one per line. Older names
-  /// come last, for programs that look them up.
+  /// The output of `--check-config`: each key with its value and source, one per line.
   package static func explain(
     file: String?, environment: [String: String], flags: [(key: String, value: String)]
   ) throws(SettingsError) -> String {
@@ -27,8 +26,8 @@ extension Settings {
       keys.map { Listing.text(of: settings.line(of: $0)) }.joined(separator: "\n")
     }
     return [
-      text(KeyTable.current.filter { !$0.isAdvanced }), "# advanced",
-      text(KeyTable.current.filter(\.isAdvanced)), "# older names", text(KeyTable.renamed),
+      text(KeyTable.all.filter { !$0.isAdvanced }), "# advanced",
+      text(KeyTable.all.filter(\.isAdvanced)),
     ].joined(separator: "\n")
   }
 
@@ -44,12 +43,6 @@ extension Settings {
     reader.read(flags: flags)
     reader.applyImplied()
     reader.applyTopologyDefaults()
-    // If only the older limit is set, it applies to all dedicated connections.
-    if reader.source(of: "pool.leasedPerShard") != .unset,
-      reader.source(of: "pool.blockingPerWorker") == .unset
-    {
-      reader.settings.gateway.proxy.blockingMax = 0
-    }
     if let directory = environment["CREDENTIALS_DIRECTORY"] {
       reader.read(credentials: directory)
     }
@@ -71,7 +64,8 @@ extension Reader {
   /// Gives each key that no source has set its default for the servers in use.
   mutating func applyTopologyDefaults() {
     let (usual, defaults) = (Settings(), settings.defaults)
-    for key in KeyTable.all where sources[key.id] == nil && key.text(usual) != key.text(defaults) {
+    for key in KeyTable.all where sources[key.path] == nil && key.text(usual) != key.text(defaults)
+    {
       key.copy(defaults, &settings)
     }
   }

@@ -4,7 +4,7 @@ import Wording
 /// Applies file, environment and flags to the defaults, and remembers the source of each value.
 struct Reader {
   var settings = Settings()
-  /// The source of each value, by ``Key/id``.
+  /// The source of each value, by ``Key/path``.
   var sources: [String: Source] = [:]
   var problems: [SettingsError.Problem] = []
   /// The values that a URL stands for, by the key that has the URL.
@@ -25,14 +25,9 @@ struct Reader {
 
   mutating func apply(_ assignment: Assignment) {
     guard let key = KeyTable.byPath[assignment.path] else { return }
-    sources[key.id] = assignment.source
-    settings.sourcesByName[key.path] = assignment.source
+    sources[key.path] = assignment.source
     if applyURLs(assignment) { return }
-    let before = key.text(settings)
-    guard let index = key.assign(assignment.texts, &settings) else {
-      if key.text(settings) != before { checkOtherName(of: key, at: assignment.source) }
-      return
-    }
+    guard let index = key.assign(assignment.texts, &settings) else { return }
     var source = assignment.source
     if case .file(let path, _) = source, assignment.lines.indices.contains(index) {
       source = .file(path: path, line: assignment.lines[index])
@@ -51,17 +46,6 @@ struct Reader {
     complain(at: source, key.path, "invalid value \(what); expected \(key.allowed)")
   }
 
-  /// Reports a value that replaced one which the same source gave under the key's other name.
-  private mutating func checkOtherName(of key: Key, at source: Source) {
-    let other = key.path == key.id ? KeyTable.currentName(of: key.id) : key.id
-    guard other != key.path, let first = settings.sourcesByName[other],
-      first.precedence == source.precedence, !problems.contains(where: { $0.key == key.id })
-    else { return }
-    complain(
-      at: source, key.path,
-      "conflicts with \(other) (\(first)), another name for the same setting; remove one of them")
-  }
-
   /// Applies a value from a variable, a flag or a listing.
   mutating func apply(_ value: String, to key: Key, from source: Source) {
     if unset(key, ifMeantBy: value) { return }
@@ -72,31 +56,31 @@ struct Reader {
   mutating func unset(_ key: Key, ifMeantBy text: String) -> Bool {
     guard text == Spelling.unset, key.text(Settings()) == nil else { return false }
     key.copy(Settings(), &settings)
-    sources[key.id] = nil
+    sources[key.path] = nil
     implied[key.path] = nil
     return true
   }
 
   mutating func complain(at source: Source, _ path: String, _ text: String) {
-    problems.append(.init("\(source): \(path): \(text)", key: KeyTable.byPath[path]?.id ?? path))
+    problems.append(.init("\(source): \(path): \(text)", key: path))
   }
 
   // MARK: Environment and flags
 
   mutating func read(environment: [String: String]) {
-    let keys = KeyTable.all + KeyTable.aliases
-    for key in keys {
+    for key in KeyTable.all {
       guard let value = environment[key.variable] else { continue }
       apply(value, to: key, from: .environment(variable: key.variable))
     }
     // Other programs may have variables that begin with `HOLDFAST_`, but not with one of our
     // sections.
     let prefixes = KeyTable.sections.map { KeyTable.variable(of: $0) + "_" }
-    let known = Set(keys.map(\.variable))
+    let known = Set(KeyTable.all.map(\.variable))
     for variable in environment.keys.sorted() where !known.contains(variable) {
       guard !hasTooManyProblems, !Self.isOfKubernetes(variable, environment[variable] ?? "")
       else { continue }
-      guard prefixes.contains(where: variable.hasPrefix) else {
+      let removal = RemovedKeys.hint(for: variable, spelling: KeyTable.variable)
+      guard removal != nil || prefixes.contains(where: variable.hasPrefix) else {
         warn(ifMisspelled: variable)
         continue
       }
@@ -104,7 +88,8 @@ struct Reader {
       let name =
         variable.hasPrefix(prefix)
         ? KeyTable.variable(of: "") + variable.dropFirst(prefix.count) : variable
-      let hint = Self.isSecret(name) ? Self.secretHint : Self.suggestion(name, among: known)
+      let hint =
+        removal ?? (Self.isSecret(name) ? Self.secretHint : Self.suggestion(name, among: known))
       problems.append(
         .init("\(Source.environment(variable: variable)): unknown key\(hint)", key: variable))
     }
@@ -126,7 +111,7 @@ struct Reader {
         continue
       }
       let source = Source.flag(name: key.flag)
-      if key.isList, sources[key.id] == source {
+      if key.isList, sources[key.path] == source {
         settings.readerWarnings.append(
           "\(path): only the last \(source) is used; pass a single comma-separated list")
       }
@@ -142,25 +127,21 @@ struct Reader {
     // That section exists only in files.
     let prefix = "\(KeyTable.advanced)."
     let name = path.hasPrefix(prefix) ? String(path.dropFirst(prefix.count)) : path
+    if let removal = RemovedKeys.hint(for: name) { return removal }
     if KeyTable.sections.contains(name) { return keys(of: name) }
     return suggestion(name, among: KeyTable.sections.union(KeyTable.byPath.keys))
   }
 
   private static func suggestion(_ name: String, among known: Set<String>) -> String {
-    // A key in the wrong section matches both names of a renamed section, which is ambiguous.
-    let current = known.subtracting(KeyTable.renamed.map(\.path))
-    for names in [known, current] {
-      if let near = Nearest.candidate(to: name, among: names.sorted()) {
-        return "; did you mean \(near)?"
-      }
+    if let near = Nearest.candidate(to: name, among: known.sorted()) {
+      return "; did you mean \(near)?"
     }
     return keys(of: name.split(separator: ".").dropLast().joined(separator: "."))
   }
 
   /// A hint that lists a section's keys; empty if there is no such section.
   private static func keys(of section: String) -> String {
-    let keys = KeyTable.current
-      .filter { $0.path.hasPrefix(section + ".") || $0.id.hasPrefix(section + ".") }.map(\.path)
+    let keys = KeyTable.all.map(\.path).filter { $0.hasPrefix(section + ".") }
     return keys.isEmpty ? "" : "; valid keys: \(keys.joined(separator: ", "))"
   }
 

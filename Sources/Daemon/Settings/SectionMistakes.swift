@@ -23,7 +23,7 @@ enum SectionMistakes {
   {
     if let previous, exists("\(previous).\(name)") { return ["\(previous).\(name)"] }
     return KeyTable.sections.sorted()
-      .filter { parent(of: $0) == section && KeyTable.currentSections.contains($0) }
+      .filter { parent(of: $0) == section && $0 != KeyTable.advanced }
       .map { "\($0).\(name)" }.filter(exists)
   }
 

@@ -15,25 +15,12 @@ package struct SettingLine: Sendable, Equatable {
 }
 
 extension Settings {
-  /// Every key under its current name, followed by the older names of renamed keys.
-  package var linesOfAllNames: [SettingLine] { (KeyTable.current + KeyTable.renamed).map(line) }
-
-  /// The current name of a renamed key; nil if `key` is not an older name.
-  package static func newName(of key: String) -> String? {
-    let name = KeyTable.currentName(of: key)
-    return name == key ? nil : name
-  }
+  /// Every key, always in the same order.
+  package var lines: [SettingLine] { KeyTable.all.map(line) }
 
   func line(of key: Key) -> SettingLine {
-    var source = sources[key.id] ?? .unset
-    // If one source uses both names, each name shows its own line or variable.
-    if Self.newName(of: key.id) != nil, let own = sourcesByName[key.path],
-      own.precedence == source.precedence
-    {
-      source = own
-    }
-    return SettingLine(
-      key: key.path, value: key.text(self), source: "\(source)", needsRestart: key.needsRestart,
-      isAdvanced: key.isAdvanced)
+    SettingLine(
+      key: key.path, value: key.text(self), source: "\(sources[key.path] ?? .unset)",
+      needsRestart: key.needsRestart, isAdvanced: key.isAdvanced)
   }
 }

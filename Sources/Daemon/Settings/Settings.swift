@@ -30,7 +30,7 @@ package struct Settings: Sendable {
   /// Which promotions are followed before a sentinel announces them.
   package var earlyCutOver = EarlyCutOver.always
   /// `failover.fastFailover`: whether to trigger a failover when the master is provably dead.
-  package var fastFailover = FastFailoverMode.refused
+  package var usesFastFailover = true
   /// `failover.hostLossMilliseconds`: how long the master's host may be silent; 0 for no limit.
   package var hostLossMilliseconds: Int64 = 0
   /// `failover.avoidSlowNodes`: whether to leave a slow replica out, and replace a slow master.
@@ -64,10 +64,8 @@ package struct Settings: Sendable {
   /// The log format outside the systemd journal.
   package var logFormat = LogFormat.text
 
-  /// The source of each value that is not a default, by ``Key/id``.
+  /// The source of each value that is not a default, by ``Key/path``.
   var sources: [String: Source] = [:]
-  /// The last source that used each name, which distinguishes an alias from the released name.
-  var sourcesByName: [String: Source] = [:]
   /// Warnings about input that was ignored.
   var readerWarnings: [String] = []
 
@@ -82,7 +80,7 @@ package struct Settings: Sendable {
   /// The defaults for `redis.address`, behind which the replicas and their elections are unknown.
   static var fixedAddressDefaults: Settings {
     var settings = Settings()
-    (settings.fastFailover, settings.repointsReplicas) = (.never, false)
+    (settings.usesFastFailover, settings.repointsReplicas) = (false, false)
     settings.gateway.proxy.sessionLeaseMilliseconds = 0
     settings.durability.replicas = .connected
     settings.durability.timeoutMilliseconds = 1000
@@ -255,8 +253,6 @@ extension Settings {
     package var certificateFile: String?
     /// PEM file of the certificate's key.
     package var keyFile: String?
-    /// Whether `holdfast_links` and `holdfast_locks_total` use the label values of release 1d1f191.
-    package var hasLegacyLabels = false
   }
 }
 

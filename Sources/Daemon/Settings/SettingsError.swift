@@ -7,7 +7,7 @@ package struct SettingsError: Error, Sendable, Equatable, CustomStringConvertibl
   package struct Problem: Sendable, Equatable {
     /// The location, the key, the problem and the fix. It never contains a secret.
     package let text: String
-    /// The key under its released name; `nil` if the whole file is unusable.
+    /// The key; `nil` if the whole file is unusable.
     package let key: String?
 
     static let noServers = Problem(

@@ -23,7 +23,7 @@ enum Spelling {
 
   /// Splits an unquoted list element at blanks and semicolons, if that yields valid elements.
   static func split(_ text: String, _ key: Key) -> [String] {
-    let isCommand = key.id == "commands.open"
+    let isCommand = key.path == "commands.allow"
     let isMissingFile = key.path.hasSuffix("Files") && !Files.exists(text)
     guard isCommand || isMissingFile || !key.accepts([text]) else { return [text] }
     let isRule = key.path == "access.rules"

@@ -47,7 +47,7 @@ extension Reader {
   private mutating func checkHostLoss() {
     let (key, limit) = ("failover.hostLossMilliseconds", settings.hostLossMilliseconds)
     guard limit > 0, requireTopology(for: key, otherwise: "set it to 0") else { return }
-    if settings.fastFailover == .never {
+    if !settings.usesFastFailover {
       complain(about: key, "requires failover.fastFailover: true")
     } else if limit < HostLossTiming.recommendedMilliseconds {
       complain(about: key, "must be 0, or at least \(HostLossTiming.recommendedMilliseconds)")
@@ -91,7 +91,7 @@ extension Reader {
   /// An unknown command would silently allow nothing.
   private mutating func checkCommands() {
     let lists = [
-      ("commands.open", settings.commands.open),
+      ("commands.allow", settings.commands.open),
       ("access.rules", settings.access.rules.flatMap(\.commands)),
     ]
     for (path, names) in lists {
@@ -292,7 +292,7 @@ extension Reader {
   private mutating func checkBounds(_ wrong: Set<String>) {
     let proxy = settings.gateway.proxy
     let bounds: [(lower: String, Int, upper: String, Int)] = [
-      ("pool.sparesPerShard", proxy.sparesMax, "pool.leasedPerShard", proxy.leasesMax),
+      ("pool.sparesPerWorker", proxy.sparesMax, "pool.leasedPerWorker", proxy.leasesMax),
       (
         "sessions.idleSeconds", Int(proxy.sessions.idleSeconds), "sessions.absoluteSeconds",
         Int(proxy.sessions.absoluteSeconds)
@@ -318,8 +318,7 @@ extension Reader {
       let lowText = isSize ? Bytes.text(low) : "\(low)"
       let highText = isSize ? Bytes.text(high) : "\(high)"
       let path = source(of: lower) == .unset ? upper : lower
-      let (lowName, highName) = (writtenName(of: lower), writtenName(of: upper))
-      complain(about: path, "\(lowName) (\(lowText)) must not exceed \(highName) (\(highText))")
+      complain(about: path, "\(lower) (\(lowText)) must not exceed \(upper) (\(highText))")
     }
   }
 
@@ -329,19 +328,13 @@ extension Reader {
 
   func source(of path: String) -> Source { sources[path] ?? .unset }
 
-  /// The name under which a key was set, or its current name if it has its default.
-  private func writtenName(of id: String) -> String {
-    let isOlderName = sources[id] != nil && settings.sourcesByName[id] == sources[id]
-    return isOlderName ? id : KeyTable.currentName(of: id)
-  }
-
   /// Adds a problem, with the place where the key was set, if any.
-  private mutating func complain(about id: String, _ text: String) {
-    let (source, path) = (source(of: id), writtenName(of: id))
+  private mutating func complain(about path: String, _ text: String) {
+    let source = source(of: path)
     // A variable from a file with Windows line endings ends in an invisible CR.
     let text = text.replacing("\r", with: "<CR>")
     if source == .unset {
-      problems.append(.init("\(path): \(text)", key: id))
+      problems.append(.init("\(path): \(text)", key: path))
     } else {
       complain(at: source, path, text)
     }

@@ -96,17 +96,15 @@ extension Settings {
         sentinel.tls.enabled
       ),
       (["redis.tls.serverName", "redis.tls.verify"], "redis.tls.enabled", redis.tls.enabled),
-      (["locks.scope", "locks.holdMilliseconds"], "locks.prefixes", !locks.prefixes.isEmpty),
-      (["repairs.ttlSeconds"], "repairs.ttlPrefixes", !rewrites.ttlPrefixes.isEmpty),
+      (["locks.scope", "locks.maxWaitMilliseconds"], "locks.prefixes", !locks.prefixes.isEmpty),
+      (["rewrites.ttlSeconds"], "rewrites.ttlPrefixes", !rewrites.ttlPrefixes.isEmpty),
       (
-        ["repairs.tombstoneSeconds"], "repairs.tombstonePrefixes",
+        ["rewrites.tombstoneSeconds"], "rewrites.tombstonePrefixes",
         !rewrites.tombstonePrefixes.isEmpty
       ),
     ]
     return rows.filter { !$0.isThere }.flatMap { keys, need, _ in
-      keys.filter { sources[$0] != nil }.map {
-        "\(KeyTable.currentName(of: $0)): has no effect without \(KeyTable.currentName(of: need))"
-      }
+      keys.filter { sources[$0] != nil }.map { "\($0): has no effect without \(need)" }
     }
   }
 

@@ -57,7 +57,7 @@ struct Wiring {
         .init(context: { redis.value }, serverName: settings.redis.tls.serverName)
       },
       timings: timings, earlyCutOver: settings.earlyCutOver,
-      fastFailover: settings.fastFailover, whenHopeless: settings.whenHopeless)
+      usesFastFailover: settings.usesFastFailover, whenHopeless: settings.whenHopeless)
     minimumPriority = settings.minimumPriority
   }
 

@@ -127,10 +127,6 @@ final class DaemonConnection {
 }
 
 extension DaemonConnection {
-  private static let upgradeAdvice =
-    "The running daemon is older than this command and does not support the request. "
-    + "Upgrade holdfastd if necessary, then run 'systemctl restart holdfastd'."
-
   /// Sends a command and returns its reply. Throws if the reply is an error.
   func ask(_ words: [String]) throws(Failure) -> RESPValue {
     let reply = try command(words)
@@ -139,27 +135,11 @@ extension DaemonConnection {
       throw Failure("\(text) Pass the socket's password with --password-file.")
     }
     // This error is not quoted: Redis repeats the arguments, which may include a session id.
-    if Self.isUnknownCommand(text) {
+    if text.hasPrefix("ERR unknown command") || text.hasPrefix("ERR this daemon does not know") {
       throw Failure(
         "\(words.first ?? "") is not available at \(path). If that socket belongs to holdfastd, "
           + "the daemon is older than this command: upgrade and restart it.")
     }
-    let isSessionSyntax = text.hasPrefix("ERR") && words.first?.hasPrefix("SESSION.") == true
-    throw Failure(isSessionSyntax && isFirstRelease ? "\(Self.upgradeAdvice) (\(text))" : text)
-  }
-
-  /// Throws if the daemon is release 1d1f191, for requests that it would silently misread.
-  func rejectFirstRelease() throws(Failure) {
-    if isFirstRelease { throw Failure(Self.upgradeAdvice) }
-  }
-
-  /// Release 1d1f191 has the same version number as its successor, but no `HOLDFAST.HELP`.
-  private var isFirstRelease: Bool {
-    guard case .error(let text)? = try? command(["HOLDFAST.HELP"]) else { return false }
-    return Self.isUnknownCommand(text)
-  }
-
-  private static func isUnknownCommand(_ error: String) -> Bool {
-    error.hasPrefix("ERR unknown command") || error.hasPrefix("ERR this daemon does not know")
+    throw Failure(text)
   }
 }

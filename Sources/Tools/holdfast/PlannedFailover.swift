@@ -48,11 +48,8 @@ struct PlannedFailover {
   /// Tells the daemon how to treat a lagging replica. Returns whether the daemon's check replaces
   /// the test write, which is the case if the daemon can pause the master.
   mutating func delegateLagCheck(allowsLag: Bool) throws -> Bool {
-    let answer = try connection.command(["HOLDFAST.DRILL", "PAUSES"])
-    // An older daemon knows neither this question nor the options.
-    if case .error(let text) = answer, text.hasPrefix("ERR syntax") { return false }
     options = [allowsLag ? "LAGGING" : "SYNCED"]
-    return answer.integerValue == 1
+    return try connection.command(["HOLDFAST.DRILL", "PAUSES"]).integerValue == 1
   }
 
   /// Returns the status after waiting for two brief conditions to end: a silent master, for which a
@@ -177,7 +174,7 @@ struct PlannedFailover {
   }
 
   /// Ends any wait with `check`. Sentinel's timer is imprecise, so the daemon is asked again
-  /// shortly before the moment. A daemon that does not know the command causes no wait.
+  /// shortly before the moment.
   private func waitForShortestPause(
     _ progress: Progress?, _ wait: () throws -> Void, check: () throws -> Void
   ) throws {

@@ -8,7 +8,7 @@ import Testing
   private var machine = FastFailover()
   private var effects = Effects()
 
-  init() { input.configuration.fastFailover = .refused }
+  init() { input.configuration.usesFastFailover = true }
 
   /// Fails the master's probes, 80 ms apart. Returns which of them led to a failover request.
   private mutating func fail(

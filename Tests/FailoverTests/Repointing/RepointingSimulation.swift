@@ -37,7 +37,7 @@ final class RepointingSimulation {
   init(nodes: Int = 3, hosts count: Int = 1, earlyCutOver: EarlyCutOver = .always) {
     redis = SimulatedRedis(count: nodes)
     var configuration = TrackerConfiguration(masterName: "sessions", seeds: TrackerDriver.sentinels)
-    (configuration.fastFailover, configuration.earlyCutOver) = (.refused, earlyCutOver)
+    (configuration.usesFastFailover, configuration.earlyCutOver) = (true, earlyCutOver)
     hosts = Array(repeating: MasterTracker(configuration: configuration), count: count)
     for sentinel in sentinels { broadcast(.subscribed(sentinel.address)) }
     run(for: 500)

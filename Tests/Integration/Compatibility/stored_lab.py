@@ -64,6 +64,11 @@ class Client(resp.Connection):
         return {":": int, "-": resp.ErrorReply}.get(kind, str)(rest)
 
 
+def _current_name(setting):
+    """The fixtures record the section `rewrites` under the name that every release until 1.3 accepted."""
+    return setting.replace("repairs.", "rewrites.", 1)
+
+
 class Daemon:
     """A running holdfastd. `kept` lists the (descriptor, name) pairs that a previous process left."""
 
@@ -89,7 +94,7 @@ class Daemon:
         }
         command = [program, "--config", lab.write("empty.yaml", ""), "--listen", self.path]
         command += lab.backend_options()
-        command += [word for setting in settings for word in ("--set", setting)]
+        command += [word for setting in settings for word in ("--set", _current_name(setting))]
         self.process = lab.processes.run(
             self.name,
             shutil.which("bash"),

@@ -86,9 +86,9 @@ def reload(_, check):
     check("config check: as the daemon would say it, exit 78", code == 78 and "waitMilliseconds" in text2, text2)
 
     with open(FILE, "w", encoding="utf-8") as file:
-        file.write(text + "pool:\n  shards: 2\n")
+        file.write(text + "pool:\n  workers: 2\n")
     code, text2 = holdfast("reload")
-    check("what needs a restart is named", code == 0 and "pool.shards" in text2, text2)
+    check("what needs a restart is named", code == 0 and "pool.workers" in text2, text2)
     with open(FILE, "w", encoding="utf-8") as file:
         file.write(text)
     reloaded = len(journal(RELOADED))

@@ -20,7 +20,7 @@ final class SimulatedSentinels: SimulatedDeployment {
     servers = SimulatedServers(scenario, firstPort: 7001)
     model = ModelDeployment(
       seed: scenario.seed, lagMilliseconds: 0, replicaCount: settings.replicas,
-      fastFailover: settings.usesFastFailover ? .refused : .never, servers: servers, configure)
+      usesFastFailover: settings.usesFastFailover, servers: servers, configure)
     model.stepMillisecondsMin = 8
     locks = SimulatedLocks(model.rig, seed: scenario.seed)
     heartbeats = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds).map(

@@ -55,7 +55,7 @@ final class ModelDeployment {
 
   init(
     seed: UInt64, lagMilliseconds: Int64, replicaCount: Int = 2,
-    earlyCutOver: EarlyCutOver = .always, fastFailover: FastFailoverMode = .never,
+    earlyCutOver: EarlyCutOver = .always, usesFastFailover: Bool = false,
     servers: SimulatedServers? = nil,
     _ change: (inout ProxyConfiguration) -> Void
   ) {
@@ -63,7 +63,7 @@ final class ModelDeployment {
     self.lagMilliseconds = lagMilliseconds
     // Where Sentinel is not waited for, it is as patient as people have it.
     downAfterMilliseconds =
-      servers?.scenario.timers.failureMilliseconds ?? (fastFailover == .never ? 1000 : 5000)
+      servers?.scenario.timers.failureMilliseconds ?? (usesFastFailover ? 5000 : 1000)
     self.servers = servers
     let ports = 7001...7001 + replicaCount
     initialPorts = ports
@@ -78,7 +78,7 @@ final class ModelDeployment {
       masterName: "sessions",
       seeds: (1...3).map { ModelSentinel.Member($0).address })
     configuration.earlyCutOver = earlyCutOver
-    configuration.fastFailover = fastFailover
+    configuration.usesFastFailover = usesFastFailover
     configuration.hostLoss = rig.worker.configuration.hostLoss
     configuration.repointsReplicas = servers?.scenario.settings.repointsReplicas ?? false
     tracker = MasterTracker(configuration: configuration)

@@ -37,7 +37,7 @@ final class SentinelSimulation {
     earlyCutOver = seed % 4 == 0 ? .never : .always
     deployment = ModelDeployment(
       seed: seed, lagMilliseconds: isCrashing ? 0 : Int64(seed % 60),
-      earlyCutOver: earlyCutOver, fastFailover: seed % 5 < 2 ? .refused : .never
+      earlyCutOver: earlyCutOver, usesFastFailover: seed % 5 < 2
     ) {
       $0.linksPerGroup = 1 + Int(seed % 2)
       $0.sparesMax = 2
@@ -335,7 +335,7 @@ final class SentinelSimulation {
   @Test(arguments: TestRun.seeds(1...6)) func fastFailoverReplacesDeadMasterWithinOneSecond(
     seed: UInt64
   ) {
-    let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, fastFailover: .refused) { _ in
+    let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, usesFastFailover: true) { _ in
     }
     while deployment.now < 13_000 { deployment.step() }
     deployment.master?.kill()

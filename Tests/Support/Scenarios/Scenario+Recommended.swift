@@ -44,7 +44,7 @@ extension Scenario.Settings {
       let daemon = try? Settings.load(file: emptyFile, environment: [:], flags: servers + flags)
     else { preconditionFailure("the daemon rejects \(flags)") }
     let proxy = daemon.gateway.proxy
-    usesFastFailover = daemon.fastFailover != .never
+    usesFastFailover = daemon.usesFastFailover
     repointsReplicas = daemon.repointsReplicas && mode == .sentinel
     (hostLossMilliseconds, avoidsSlowNodes) = (daemon.hostLossMilliseconds, daemon.avoidsSlowNodes)
     (closesSubscribers, retriesSlowReads) = (proxy.closesSubscribers, proxy.retriesSlowReads)

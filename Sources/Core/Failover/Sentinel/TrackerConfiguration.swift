@@ -22,14 +22,6 @@ public enum EarlyCutOver: String, Sendable, CaseIterable {
   }
 }
 
-/// Whether to trigger a failover before Sentinel's `down-after-milliseconds` expires.
-public enum FastFailoverMode: String, Sendable, CaseIterable {
-  /// Leave failure detection to Sentinel.
-  case never
-  /// When the master's host refuses connections, which proves that the process is gone.
-  case refused
-}
-
 /// What happens to requests while failover is impossible, for example without a quorum or a
 /// replica.
 public enum WhenHopeless: String, Sendable, CaseIterable {
@@ -75,7 +67,7 @@ public struct TrackerConfiguration: Sendable {
   /// The default of ``provisionalMilliseconds``.
   public static let usualProvisionalMilliseconds: Int64 = 1200
   /// Whether to trigger a failover when the master is provably dead.
-  public var fastFailover = FastFailoverMode.never
+  public var usesFastFailover = false
   /// This host's extra delay before a fast failover, because all hosts see the same crash.
   public var fastFailoverDelayMilliseconds: Int64 = 0
   /// Nil unless a master whose host is silent is replaced.

@@ -11,8 +11,9 @@ struct AccessControl: WorkerComponent {
     context.meter.refusedCommand()
     context.note(
       .accessRefused(
-        rule: "commands.open", uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0, what: name
-      ), about: "commands.open \(name)")
+        rule: "commands.allow", uid: client.peer?.uid ?? .max, pid: client.peer?.pid ?? 0,
+        what: name
+      ), about: "commands.allow \(name)")
     context.reply(client) { $0.writeError(reader.refusal(of: index, arguments, configuration)) }
   }
 

@@ -58,7 +58,7 @@ struct ClusterLoop: ControlLoop {
     // Hosts that saw the same failover must not poll in lockstep.
     settings.tickMilliseconds = Backoff.jittered(Self.stableTickMilliseconds)
     settings.rotationOffset = .random(in: 0 ... .max)
-    settings.isFastFailoverEnabled = configuration.fastFailover == .refused
+    settings.isFastFailoverEnabled = configuration.usesFastFailover
     settings.hostLoss = configuration.hostLoss
     settings.whenImpossible = configuration.whenHopeless
     settings.maintenanceSlot = HashSlot(key: MasterTracker.maintenanceKey.utf8).index

@@ -17,7 +17,7 @@ extension DeploymentFacts {
     waitMilliseconds = settings.gateway.proxy.waitMilliseconds
     perUserMax = settings.gateway.proxy.sessions.perUserMax
     drainMilliseconds = settings.drainMilliseconds
-    usesFastFailover = settings.fastFailover != .never
+    usesFastFailover = settings.usesFastFailover
     repointsReplicas = settings.repointsReplicas
     hasSafeRestarts = settings.hasSafeRestarts
     avoidsSlowNodes = settings.avoidsSlowNodes

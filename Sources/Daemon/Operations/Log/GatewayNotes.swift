@@ -54,11 +54,9 @@ extension JournalEvent {
   private init(_ note: WorkerNote) {
     switch note {
     case .accessRefused(let rule, let uid, let pid, let what):
-      // The field keeps the setting's original name, which log filters may depend on.
-      let name = rule == "commands.open" ? "commands.allow" : rule
       self.init(
         .accessRefused,
-        "rejected a request from uid \(uid) (pid \(pid)): \(name) does not allow \(what)",
+        "rejected a request from uid \(uid) (pid \(pid)): \(rule) does not allow \(what)",
         fields: [
           ("HOLDFAST_RULE", rule), ("HOLDFAST_CLIENT_UID", "\(uid)"),
           ("HOLDFAST_CLIENT_PID", "\(pid)"),

@@ -159,9 +159,7 @@ extension Metric {
       name: "holdfast_links", kind: .gauge, help: "Redis connections by purpose and state."
     ) { snapshot in
       Dictionary(grouping: snapshot.links) { link -> [String] in
-        // Each link is in exactly one series, so that sums are right with either set of labels.
-        if snapshot.settings.metrics.hasLegacyLabels { return [link.fullUse, "", "", link.state] }
-        return [
+        [
           link.use, link.database.map { "\($0)" } ?? "",
           link.version.map { "\($0.rawValue)" } ?? "", link.state,
         ]
@@ -389,11 +387,6 @@ extension Metric {
       "holdfast_possibly_lost_writes_total",
       "Acknowledged writes that failovers may have lost."
     ) { UInt64($0.failovers.possiblyLostCount) },
-    .gauge(
-      "holdfast_possibly_lost_writes",
-      "Possibly lost writes in the retained failover reports. "
-        + "Deprecated: use holdfast_possibly_lost_writes_total."
-    ) { $0.failovers.all.reduce(0) { $0 + $1.figures.possiblyLost.count } },
     .counter(
       "holdfast_failovers_lossy_total",
       "Failovers to a master that is, or may be, missing data."
@@ -423,14 +416,8 @@ extension Metric {
       name: "holdfast_locks_total", kind: .counter, help: "Lock requests by outcome."
     ) { snapshot in
       let locks = snapshot.locks
-      var outcomes = [
-        ("granted", locks.granted), ("busy", locks.busy), ("nomaster", locks.noMaster),
-      ]
-      // Opt-in: these locks were also granted, so a sum over all outcomes counts them twice.
-      if snapshot.settings.metrics.hasLegacyLabels {
-        outcomes += [("handed_over", locks.handedOver), ("freed_by_death", locks.freedByDeath)]
-      }
-      return outcomes.map { Sample($1, ("outcome", $0)) }
+      return [("granted", locks.granted), ("busy", locks.busy), ("nomaster", locks.noMaster)]
+        .map { Sample($1, ("outcome", $0)) }
     },
     .counter(
       "holdfast_locks_handed_over_total",

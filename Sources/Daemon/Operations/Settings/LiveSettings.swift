@@ -38,7 +38,7 @@ package final class LiveSettings: Sendable {
   package func placed(_ error: any Error) -> String {
     let text = "\(error)"
     let key = text.prefix { $0 != ":" }
-    let places = (try? read())?.linesOfAllNames ?? []
+    let places = (try? read())?.lines ?? []
     // An error about a whole section uses one of the section's keys.
     let named =
       places.first { $0.key == key }
@@ -72,10 +72,10 @@ package final class LiveSettings: Sendable {
   }
 
   /// `HOLDFAST.CONFIG`: each key's active value, and the value after a reload or restart if the
-  /// file has changed and is valid. A renamed key appears under both names.
+  /// file has changed and is valid.
   var answer: RESPValue {
-    let current = current.linesOfAllNames
-    let next = (try? read())?.linesOfAllNames ?? current
+    let current = current.lines
+    let next = (try? read())?.lines ?? current
     return .array(
       zip(current, next).map { line, next in
         let isChanged = line.value != next.value
@@ -84,7 +84,6 @@ package final class LiveSettings: Sendable {
           ("key", .text(line.key)), ("value", text(line.value)), ("source", .text(line.source)),
           ("advanced", .boolean(line.isAdvanced)), ("next", text(isChanged ? next.value : nil)),
           ("next-after", text(isChanged ? line.needsRestart ? "restart" : "reload" : nil)),
-          ("renamed-to", text(Settings.newName(of: line.key))),
         ])
       })
   }

@@ -32,8 +32,7 @@ package actor Reloader {
 
   /// Reads the settings again and applies them. The reply lists the keys that were applied, the
   /// keys that need a restart, and the keys whose files of passwords or certificates have changed
-  /// since the last reload. Keys have their released names, and `renamed` maps those to the current
-  /// ones. An error reply has the reason. `asker` is named in the log.
+  /// since the last reload. An error reply has the reason. `asker` is named in the log.
   package func reload(askedBy asker: String) -> RESPValue {
     Notify.reloading()
     var status = "configuration reloaded"
@@ -45,13 +44,10 @@ package actor Reloader {
       try noting { try apply(change.effective) }
       live.adopt(change.effective)
       log(change, readAgain, asker)
-      let renamed = (change.live + change.restart).compactMap { key in
-        Settings.newName(of: key).map { (key, RESPValue.text($0)) }
-      }
       return .fields([
         ("changed", .array(change.live.map { .text($0) })),
         ("needs-restart", .array(change.restart.map { .text($0) })),
-        ("read-again", .array(readAgain.map { .text($0) })), ("renamed", .fields(renamed)),
+        ("read-again", .array(readAgain.map { .text($0) })),
       ])
     } catch {
       status = "reload failed, keeping the current settings"
@@ -102,9 +98,7 @@ package actor Reloader {
   }
 
   private func log(_ change: SettingsChange, _ readAgain: [String], _ asker: String) {
-    func names(_ keys: [String]) -> String {
-      keys.map { Settings.newName(of: $0) ?? $0 }.joined(separator: ", ")
-    }
+    func names(_ keys: [String]) -> String { keys.joined(separator: ", ") }
     let changed = change.live.isEmpty ? "no changes applied" : "applied \(names(change.live))"
     let files =
       readAgain.isEmpty ? "" : "; reread the files for \(names(readAgain))"

@@ -29,14 +29,10 @@ struct Config: ParsableCommand {
       if result.status != 0 { throw ExitCode(result.status) }
     }
 
-    /// Keeps the settings that were set, under their current names, and the verdict.
+    /// Keeps the settings that were set, and the verdict.
     static func withoutDefaults(_ listing: String) -> String {
-      let lines = listing.split(separator: "\n")
-      let end = lines.firstIndex(of: "# older names") ?? lines.endIndex
-      let kept =
-        lines[..<end].filter { !$0.hasSuffix("  # default") }
-        + lines[end...].filter { $0.hasPrefix("warning: ") || !$0.contains("  # ") }
-      return kept.filter { !$0.hasPrefix("#") }.map { "\($0)\n" }.joined()
+      listing.split(separator: "\n").filter { !$0.hasSuffix("  # default") && !$0.hasPrefix("#") }
+        .map { "\($0)\n" }.joined()
     }
 
     /// The daemon next to this executable, or else the one in `PATH`.
@@ -67,8 +63,7 @@ struct Config: ParsableCommand {
       _ reply: RESPValue, isChangedOnly: Bool = true, drawing: Drawing = Drawing()
     ) -> String {
       let lines = (reply.elements ?? []).map { Fields($0) }.filter { line in
-        let isChanged = line.text("source") != "default" || !line.isNull("next-after")
-        return line.isNull("renamed-to") && (isChanged || !isChangedOnly)
+        !isChangedOnly || line.text("source") != "default" || !line.isNull("next-after")
       }
       guard !lines.isEmpty else { return "All settings have their default value.\n" }
       func rows(_ isAdvanced: Bool) -> [[String]] {

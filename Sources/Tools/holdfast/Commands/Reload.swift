@@ -25,17 +25,9 @@ struct Reload: ParsableCommand {
       ("changed", "Applied"), ("read-again", "Files reloaded"),
       ("needs-restart", "Not applied until 'systemctl restart holdfastd'"),
     ].compactMap { field, label -> String? in
-      let names = Self.names(field, in: reply)
+      let names = reply[field].elements?.compactMap(\.text) ?? []
       return names.isEmpty ? nil : "\(label): \(clean(names.joined(separator: ", ")))\n"
     }
     return "Configuration reloaded\(lines.isEmpty ? "; nothing changed" : "").\n" + lines.joined()
-  }
-
-  /// The settings in a field of the reply, which lists renamed settings under their older names.
-  static func names(_ field: String, in reply: Fields) -> [String] {
-    let renamed = Fields(reply["renamed"])
-    return (reply[field].elements?.compactMap(\.text) ?? []).map { name in
-      renamed[name].text.map { "\($0) (formerly \(name))" } ?? name
-    }
   }
 }

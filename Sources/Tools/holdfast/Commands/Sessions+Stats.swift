@@ -29,6 +29,10 @@ extension Sessions {
       if failed != nil, from != nil || to != nil || user != nil {
         throw ValidationError("--failed cannot be combined with --from, --to or --user.")
       }
+      if from != nil, user != nil {
+        throw ValidationError("--from cannot be combined with --user.")
+      }
+      if from == nil, to != nil { throw ValidationError("--to needs --from.") }
     }
 
     /// The arguments of each `SESSION.STATS` command to send.
@@ -39,15 +43,7 @@ extension Sessions {
       return [["ACTIVE"], ["DURATION"]]
     }
 
-    /// Names an option that has no effect. Existing scripts pass these, so they are not errors.
-    var warning: String? {
-      if from != nil, user != nil { return "--user is ignored with --from; counting all users." }
-      if from == nil, to != nil { return "--to is ignored without --from." }
-      return nil
-    }
-
     func run() throws {
-      if let warning { warn(warning) }
       let replies = try format.withProgress("Collecting statistics") { progress in
         let connection = try common.connect(timeoutSeconds: 120, progress: progress)
         return RESPValue.fields(

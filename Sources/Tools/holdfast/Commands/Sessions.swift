@@ -161,10 +161,7 @@ struct Sessions: ParsableCommand {
         return try printRevoked(reply, format)
       }
       let reply = try format.withProgress("Logging out all users") { progress in
-        let connection = try common.connect(timeoutSeconds: 600, progress: progress)
-        // The first release would treat `*` as a user name, and report no sessions.
-        try connection.rejectFirstRelease()
-        return try connection.ask(["SESSION.LOGOUTALL", "*"])
+        try common.connect(timeoutSeconds: 600, progress: progress).ask(["SESSION.LOGOUTALL", "*"])
       }
       try printRevoked(reply, format)
     }

@@ -84,12 +84,9 @@ func timestamp(_ milliseconds: Int64, isPrecise: Bool = false) -> String {
 enum OwnErrors {
   static let names = ["nomaster", "uncertain", "overloaded", "unreplicated", "denied"]
 
-  /// The errors that apps have received since startup, by code, without zeros. An older daemon
-  /// reports only its own errors.
+  /// The errors that apps have received since startup, by code, without zeros.
   static func received(_ reply: Fields, own: Fields) -> [(code: String, count: Int64)] {
-    guard let failed = reply["failed-requests"].dictionary else {
-      return names.map { ($0.uppercased(), own.number($0)) }.filter { $0.1 > 0 }
-    }
+    let failed = reply["failed-requests"].dictionary ?? [:]
     let others = failed.keys.filter { !names.contains($0) }.sorted()
     return (names + others).map { name in
       (clean(name.uppercased()), failed[name]?.integerValue ?? own.number(name))

@@ -212,7 +212,7 @@ struct Election {
     }
     guard supporters * 2 > input.sentinels.reachableIDs.count else { return nil }
     // Another host may have requested a failover from a sentinel that this host cannot reach.
-    if input.configuration.fastFailover != .never, supporters < input.sentinels.knownIDs.count,
+    if input.configuration.usesFastFailover, supporters < input.sentinels.knownIDs.count,
       input.now - restart.since < Self.propagationMilliseconds
     {
       return nil

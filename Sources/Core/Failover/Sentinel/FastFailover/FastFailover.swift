@@ -48,7 +48,7 @@ struct FastFailover {
   mutating func liveMasterReplaced(at now: Int64) { flapping.record(at: now) }
 
   mutating func probed(_ address: NodeAddress, _ result: NodeRecord.Result, _ input: TrackerInput) {
-    guard input.configuration.fastFailover == .refused, var generation = input.generation,
+    guard input.configuration.usesFastFailover, var generation = input.generation,
       generation.address == address
     else { return }
     let cause: FailoverConditions.Cause

@@ -8,33 +8,31 @@ import Testing
 @testable import Operations
 @testable import Proxy
 
-/// Metrics of release 1d1f191, which must not change the results of current queries.
-struct LegacyMetricTests {
+/// Sums over a metric must count everything once.
+struct MetricSeriesTests {
   private func series(_ name: String, in snapshot: Snapshot) -> [Substring] {
     snapshot.metrics.split(separator: "\n")
       .filter { $0.hasPrefix(name + "{") || $0.hasPrefix(name + " ") }
       .map { $0.dropFirst(name.count) }
   }
 
-  @Test func theLostWritesGaugeCoversTheFailoversOnRecord() {
+  @Test func theLostWritesCounterOutlastsTheFailoversOnRecord() {
     var snapshot = Snapshot()
     func addFailover(_ number: UInt64) {
       snapshot.failovers.record(
         FailoverTimeline(number: number, kind: .crash, oldAddress: nil, oldGeneration: number))
     }
-    #expect(series("holdfast_possibly_lost_writes", in: snapshot) == [" 0"])
+    #expect(series("holdfast_possibly_lost_writes_total", in: snapshot) == [" 0"])
     addFailover(1)
     var figures = FailoverFigures()
     figures.possiblyLost.add("SET a")
     _ = snapshot.failovers.record(figures, worker: 0, failover: 1, nowMilliseconds: 0)
-    #expect(series("holdfast_possibly_lost_writes", in: snapshot) == [" 1"])
-    #expect(snapshot.metrics.contains("# TYPE holdfast_possibly_lost_writes gauge\n"))
+    #expect(series("holdfast_possibly_lost_writes_total", in: snapshot) == [" 1"])
     for number in 1...FailoverReports.reportsMax { addFailover(UInt64(number + 1)) }
-    #expect(series("holdfast_possibly_lost_writes", in: snapshot) == [" 0"])
     #expect(series("holdfast_possibly_lost_writes_total", in: snapshot) == [" 1"])
   }
 
-  @Test func eachLinkIsInOneSeriesWithEitherLabels() {
+  @Test func eachLinkIsInOneSeries() {
     var snapshot = Snapshot()
     snapshot.links = [("shared", 1), ("spare", nil), ("shared", 1)].map {
       UpstreamView(
@@ -45,13 +43,9 @@ struct LegacyMetricTests {
     #expect(
       series("holdfast_links", in: snapshot)
         == [#"{use="shared",db="1",protocol="3",state="ready"} 2"#, spare])
-    snapshot.settings.metrics.hasLegacyLabels = true
-    #expect(
-      series("holdfast_links", in: snapshot)
-        == [#"{use="shared db 1 RESP3",state="ready"} 2"#, spare])
   }
 
-  @Test func overlappingLockOutcomesAreOptIn() {
+  @Test func lockOutcomesDoNotOverlap() {
     var snapshot = Snapshot()
     (snapshot.locks.granted, snapshot.locks.busy) = (7, 5)
     (snapshot.locks.handedOver, snapshot.locks.freedByDeath) = (3, 2)
@@ -59,10 +53,6 @@ struct LegacyMetricTests {
       #"{outcome="granted"} 7"#, #"{outcome="busy"} 5"#, #"{outcome="nomaster"} 0"#,
     ]
     #expect(series("holdfast_locks_total", in: snapshot) == answers)
-    snapshot.settings.metrics.hasLegacyLabels = true
-    #expect(
-      series("holdfast_locks_total", in: snapshot)
-        == answers + [#"{outcome="handed_over"} 3"#, #"{outcome="freed_by_death"} 2"#])
     #expect(series("holdfast_locks_handed_over_total", in: snapshot) == [" 3"])
   }
 }

@@ -5,21 +5,22 @@ import Testing
 
 @testable import holdfast
 
-/// Command lines of release 1d1f191.
 extension CommandLineTests {
   @Test(
     arguments: [
-      ("--from A --user ann", [["LOGINS", "A", "A"]], "--user"),
-      ("--from A --to B --user ann", [["LOGINS", "A", "B"]], "--user"),
-      ("--to B", [["ACTIVE"], ["DURATION"]], "--to"),
-      ("--to B --user ann", [["USER", "ann"]], "--to"),
-      ("--from A --to B", [["LOGINS", "A", "B"]], nil), ("--failed A", [["FAILURES", "A"]], nil),
-      ("--user ann", [["USER", "ann"]], nil),
-    ] as [(String, [[String]], String?)])
-  func statsWarnsAboutAnIgnoredOption(line: String, queries: [[String]], ignored: String?) throws {
+      ("", [["ACTIVE"], ["DURATION"]]), ("--from A", [["LOGINS", "A", "A"]]),
+      ("--from A --to B", [["LOGINS", "A", "B"]]), ("--failed A", [["FAILURES", "A"]]),
+      ("--user ann", [["USER", "ann"]]),
+    ] as [(String, [[String]])])
+  func statsOptionsSelectTheQueries(line: String, queries: [[String]]) throws {
     let stats = try #require(parse("sessions stats \(line)") as? Sessions.Stats)
     #expect(stats.queries == queries)
-    #expect(stats.warning.map { String($0.prefix { $0 != " " }) } == ignored)
+  }
+
+  @Test func statsRejectsAnOptionThatWouldBeIgnored() {
+    #expect(usageError("sessions stats --to B") == "--to needs --from.")
+    #expect(
+      usageError("sessions stats --from A --user ann") == "--from cannot be combined with --user.")
   }
 
   @Test(arguments: ["--from", "--to", "--user"])

@@ -1,1 +1,0 @@
-monitoring/prometheus-alerts.yml
