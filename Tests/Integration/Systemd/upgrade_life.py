@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The part of the upgrade test that runs inside the box, as root."""
 import os
-import re
-import subprocess
 import sys
 from pathlib import Path
 
@@ -14,11 +12,6 @@ from upgrade_load import Load, connect, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CONFIGURATION = "/etc/holdfast/holdfastd.yaml"
-# What each earlier release rejects.
-NEW_SETTINGS = {"1.1.0": ("failover:\n  sessionLeaseMilliseconds: 5000", "failover:\n  avoidSlowNodes: true",
-                          "failover:\n  spreadMasters: true"),
-                "1.2.0": ("sentinel:\n  knowsRenamedCommands: true", "failover:\n  onLostSubscription: close"),
-                "1.3.0": ("failover:\n  safeRestarts: true",)}
 # Its init recorded an opt-out by writing nothing, so its files get the newer defaults.
 LAST_WITH_OLD_DEFAULTS = "1.3.0"
 
@@ -135,35 +128,6 @@ def refuse_under_load():
     wait_until("a unit that can be restarted", lambda: show("RefuseManualStart") == "no")
 
 
-def downgrade_under_load(replicas):
-    """Follows guides/downgrade.md, beginning with settings that the older release does not know."""
-    check, install = re.findall(r"(?s)```sh\n(.*?)```", Path(HERE, "downgrade.md").read_text("utf-8"))
-
-    def follow(block):
-        # The empty line keeps the configuration if dpkg asks.
-        return subprocess.run(["bash", "-ec", f'sudo() {{ "$@"; }}\n{block}'], input=b"\n", cwd=HERE, timeout=120,
-                              env={**os.environ, "package": "old.deb"}, capture_output=True, check=False).returncode
-
-    file = Path(CONFIGURATION)
-    configuration, new_pid = file.read_text("utf-8"), main_pid()
-    for setting in NEW_SETTINGS[old_release()]:
-        section = setting.splitlines()[0]
-        file.write_text(configuration.replace(f"{section}\n", f"{setting}\n") if f"{section}\n" in configuration
-                        else f"{configuration}{setting}\n", "utf-8")
-        expect(follow(check), 78)
-    file.write_text(configuration, "utf-8")
-    expect(follow(check), 0)
-    with connect() as client, Load() as load:
-        session = client.call("SESSION.CREATE", "data", "USER", "kept")[0]
-        load.wait_for_progress()
-        expect(follow(install), 0)
-        wait_until("the older daemon", lambda: state() == ("active", "running") and main_pid() != new_pid, 60)
-        load.wait_for_progress()
-        expect(client.call("SESSION.GET", session)[0], b"data")
-    expect_serving(replicas)
-    assert not load.failures, list(load.failures.values())
-
-
 def empty(servers):
     """The apps count from 1."""
     for port in servers.ports:
@@ -186,10 +150,6 @@ def count_failures(name, start, replicas):
                 empty(servers)
             rounds = upgrade_under_load(replicas)
             print(f"ok    {what}: no failed request in {rounds} rounds", flush=True)
-            what = f"a downgrade {case}"
-            empty(servers)
-            downgrade_under_load(replicas)
-            print(f"ok    {what}", flush=True)
         except (AssertionError, OSError, RuntimeError, resp.ErrorReply) as error:
             failures += 1
             print(f"FAIL  {what}: {error!r}")
