@@ -31,8 +31,6 @@ extension SentinelHandover {
   private static let fenceTime = Duration.milliseconds(50)
   /// Lets daemons read the old master's last replies, and the other sentinels see the new master.
   private static let drainTime = Duration.seconds(1)
-  /// A leader sees its promotion within about 1.3 s. After this time it counts as stuck.
-  private static let stuckTime = Duration.seconds(4)
 
   /// Points the other nodes at the promoted one, and returns it once the sentinels report it.
   @discardableResult
@@ -72,43 +70,33 @@ extension SentinelHandover {
   private mutating func awaitPromotion(
     until deadline: ContinuousClock.Instant, _ others: inout Replicas
   ) async throws -> NodeAddress {
-    // Renewals of the pause end here, so that a slow failover does not keep a healthy master
-    // paused.
-    let renewalsEnd = ContinuousClock.now + .milliseconds(Self.heldPauseMilliseconds)
-    let stuckAt = ContinuousClock.now + Self.stuckTime
-    var (link, hasLeaderDied, hasSentAbort) = (leader, false, false)
+    var watch = PromotionWatch(
+      oldMaster: facts.leader.master, freeze: freeze,
+      renewalMilliseconds: Self.heldPauseMilliseconds, now: now)
+    var link = leader
     repeat {
-      if .now < renewalsEnd, let times = writePause, times.isRenewable,
-        freeze == .renewed || times.isExpiring(at: now)
-      {
-        try? await pause()
-      }
+      if watch.shouldRenew(writePause, at: now) { try? await pause() }
       let poll = try? await link.poll(
         site.masterName, timeoutMilliseconds: TopologyMonitor.askMilliseconds)
-      let isStuck = !hasSentAbort && .now >= stuckAt
-      if let poll, let named = poll.master, named == facts.leader.master {
-        guard poll.record?.flags.contains(.failoverInProgress) == true else {
-          throw FailoverRefusal("sentinel \(link.address) has aborted the failover")
-        }
-        if isStuck {
-          hasSentAbort = true
-          await FailoverAbort(masterName: site.masterName, links: site.sentinelLinks).send(to: poll)
-        } else if hasSentAbort {
-          await giveBack(&others)
-        } else if let selected = poll.replicas?.first(where: { $0.flags.contains(.promoted) }) {
-          await move(&others, to: selected.address)
-          await demoteBeforePauseExpires(inFavorOf: selected.address, others)
-        }
-      } else if let promoted = await confirmedMaster(leaderNames: poll?.master) {
-        return promoted
-      } else if poll?.master == nil {
-        // The leader does not answer. A refused connection shows that its process has died.
-        if isStuck || hasLeaderDied { await giveBack(&others) }
+      switch watch.step(after: poll, at: now) {
+      case .wait: break
+      case .follow(let selected):
+        await move(&others, to: selected)
+        await demoteBeforePauseExpires(inFavorOf: selected, others)
+      case .abort(let poll):
+        await FailoverAbort(masterName: site.masterName, links: site.sentinelLinks).send(to: poll)
+      case .giveBack: await giveBack(&others)
+      case .fail: throw FailoverRefusal("sentinel \(link.address) has aborted the failover")
+      case .confirm(let named):
+        if let promoted = await confirmedMaster(leaderNames: named) { return promoted }
+      case .reconnect(let givesBack):
+        if let promoted = await confirmedMaster(leaderNames: nil) { return promoted }
+        if givesBack { await giveBack(&others) }
         try await Task.sleep(for: Self.pollInterval * 10)
         do throws(ConnectionError) {
           link = try await site.sentinelLinks.open(link.address)
         } catch {
-          hasLeaderDied = error.failure == .refused
+          watch.reconnectFailed(error.failure)
         }
       }
       try await Task.sleep(for: Self.pollInterval)
