@@ -6,6 +6,7 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
+from datetime import datetime
 from functools import partial
 
 from apps import CALM_SECONDS, App, clients_of, start_apps, stop_and_check, wait_for_writes
@@ -229,9 +230,17 @@ def _resumes(lab: HostLab, apps: list[App], since: float, seconds: float) -> Sym
         since = time.monotonic()
     lab.set_sentinel_polling(info_milliseconds=1000, hello_milliseconds=500)
     wait_for_writes(apps, CALM_SECONDS)
-    symptoms = oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=1, since=since, failovers=2)
+    anomalies = stop_and_check(lab, apps)
     # No replica has the stamps of an abandoned promotion, so they cannot show that its writes took no effect.
-    return {name: text for name, text in symptoms.items() if name not in (oracle.NOT_RETRIED, oracle.NOT_RESENT)}
+    excused = [request for app in apps for request in oracle.failures(app.clients)
+               if request.code == "UNCERTAIN" and request.sent < _abandonment_time(lab, app)]
+    return oracle.symptoms(anomalies, clients_of(apps), crashes=1, since=since, failovers=2, excused=excused)
+
+
+def _abandonment_time(lab: HostLab, app: App) -> float:
+    """When the app's daemon abandoned a promotion, on the monotonic clock; 0 if it did not."""
+    line = re.search(r"(?m)^(\S+) .*the promotion of \S+ was abandoned", lab.log_of(app.name, 1000))
+    return datetime.fromisoformat(line[1]).timestamp() - time.time() + time.monotonic() if line else 0.0
 
 
 def lost_successor(lab: HostLab, settings: list[str], is_promoted: bool = True) -> Symptoms:

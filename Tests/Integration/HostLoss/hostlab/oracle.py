@@ -2,7 +2,7 @@
 """Compares what the workload's clients were told with what is stored at the end. It does no I/O."""
 import collections
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Collection, Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from .guarantees import Guarantees
@@ -174,13 +174,14 @@ def longest_pause(clients: Iterable[Client], since: float) -> float:
 
 
 def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, since: float = 0.0,
-             until: float = math.inf, failovers: int = 0, stops: int = 0) -> Symptoms:
+             until: float = math.inf, failovers: int = 0, stops: int = 0, excused: Collection[Request] = ()) -> Symptoms:
     """The anomalies, and these clients' error codes, beyond what the manual allows for this many crashes of masters.
 
     A crash affects the one request that a client has in flight: a non-idempotent command may return UNCERTAIN, and a
     popped job may be delivered again. Any other failover can cause the latter too. With exactly-once writes, a write
     that took no effect must not return UNCERTAIN. PUBLISH has no stamp, so a crash can always leave it uncertain.
     So can each of the `stops`, in which a master closes its connections without a handover.
+    The errors of the `excused` requests do not count.
     """
     requests = collections.defaultdict(list)
     redeliveries = collections.Counter(each.key for each in found if each.name == REDELIVERED)
@@ -190,6 +191,8 @@ def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, sinc
     for client in clients:
         allowed = crashes + (stops if client.kind == "publish" else 0)
         for request in failures([client], since, until):
+            if request in excused:
+                continue
             if request.code == "UNCERTAIN" and request.action not in NON_IDEMPOTENT_ACTIONS:
                 requests[NOT_RETRIED].append(request)
             elif Anomaly(NOT_RESENT, client.key, request) in found:
