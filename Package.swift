@@ -152,8 +152,8 @@ let tools = modules(
     .executableTarget(
       name: "holdfast",
       dependencies: [
-        "BuildInfo", "Doctor", "Failover", "Migration", "Platform", "RESP", "RESPBlockingClient",
-        "ServerGuard", "Setup", "Wording",
+        "BuildInfo", "Doctor", "Failover", "HoldfastJSON", "Migration", "Platform", "RESP",
+        "RESPBlockingClient", "ServerGuard", "Setup", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
   ])

@@ -31,6 +31,14 @@ struct Sessions: ParsableCommand {
     @OptionGroup var common: Common
 
     func run() throws {
+      let rows = try Self.rows(of: user, app, common)
+      app.warnAboutOthers(common, foundNothing: rows.isEmpty)
+      format.print(.array(rows), or: Self.text(rows.map { Fields($0) }, drawing: .forOutput))
+    }
+
+    static func rows(of user: String, _ app: NamespaceOption, _ common: Common) throws
+      -> [RESPValue]
+    {
       let connection = try common.connect(timeoutSeconds: Common.redisSeconds)
       var rows: [RESPValue] = []
       var cursor = "0"
@@ -40,8 +48,7 @@ struct Sessions: ParsableCommand {
         rows += page["rows"].elements ?? []
         cursor = page.text("cursor")
       } while cursor != "0" && rows.count < 100_000
-      app.warnAboutOthers(common, foundNothing: rows.isEmpty)
-      format.print(.array(rows), or: Self.text(rows.map { Fields($0) }, drawing: .forOutput))
+      return rows
     }
 
     /// A table, or one block for each session if the table is too wide for the terminal.
@@ -125,48 +132,6 @@ struct Sessions: ParsableCommand {
     }
   }
 
-  struct Logout: ParsableCommand {
-    static let configuration = CommandConfiguration(
-      abstract: "Revoke all sessions of one user, or of all users.",
-      discussion: """
-        Exits with 0 if at least one session was revoked, even if no replica has confirmed it yet. \
-        Exits with 1 if there was no session to revoke, or if the command failed.
-        """)
-
-    @Argument(help: "The user name.") var user: String?
-    @Flag(help: "Log out all users, for example after cookies have leaked.") var everybody = false
-    @OptionGroup var app: NamespaceOption
-    @OptionGroup var format: JSONFlag
-    @OptionGroup var common: Common
-
-    func validate() throws {
-      if everybody == (user != nil) {
-        throw ValidationError("Specify either a user or --everybody.")
-      }
-      if everybody, app.namespace != nil {
-        throw ValidationError(
-          "--everybody covers all apps, so it cannot be combined with --namespace.")
-      }
-      // The daemon reads this name as all users, and a script may pass on untrusted input.
-      if user == "*" {
-        throw ValidationError("'*' is not a user name. To log out all users, use --everybody.")
-      }
-    }
-
-    func run() throws {
-      if let user {
-        let reply = try common.ask(
-          app.wrap(["SESSION.LOGOUTALL", user]), timeoutSeconds: Common.redisSeconds)
-        app.warnAboutOthers(common, foundNothing: Fields(reply).number("count") == 0)
-        return try printRevoked(reply, format)
-      }
-      let reply = try format.withProgress("Logging out all users") { progress in
-        try common.connect(timeoutSeconds: 600, progress: progress).ask(["SESSION.LOGOUTALL", "*"])
-      }
-      try printRevoked(reply, format)
-    }
-  }
-
   /// A confirmed revocation does not imply a replica: the master may have none.
   static func text(revoked count: Int64, isConfirmed: Bool) -> String {
     let result = count == 0 ? "No session found." : "Revoked \(counted(count, "session"))."
@@ -199,7 +164,7 @@ private func readID() throws -> String {
   return line
 }
 
-private func printRevoked(_ reply: RESPValue, _ format: JSONFlag) throws {
+func printRevoked(_ reply: RESPValue, _ format: JSONFlag) throws {
   let count = Fields(reply).number("count")
   let isConfirmed = Fields(reply).text("state") == "confirmed"
   format.print(
