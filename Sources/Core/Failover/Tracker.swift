@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// An input to a tracker.
-public enum TrackerEvent: Sendable, Equatable {
+package enum TrackerEvent: Sendable, Equatable {
   /// A sentinel answered.
   case sentinelPolled(SentinelPoll)
   /// A sentinel did not answer.
@@ -35,7 +35,7 @@ public enum TrackerEvent: Sendable, Equatable {
 }
 
 /// How often the tracker needs a tick.
-public enum PollPace: Sendable, Equatable {
+package enum PollPace: Sendable, Equatable {
   /// Everything is healthy, so ticks can be seconds apart.
   case stable
   /// An incident is suspected or in progress.
@@ -44,11 +44,11 @@ public enum PollPace: Sendable, Equatable {
   case failover
 
   /// The tick interval unless the pace is stable. Anything time-critical arrives as an event.
-  public static let busyTickMilliseconds: Int64 = 50
+  package static let busyTickMilliseconds: Int64 = 50
 }
 
 /// An output of a tracker, for its caller to perform.
-public enum TrackerAction: Sendable, Equatable {
+package enum TrackerAction: Sendable, Equatable {
   /// Ask this node for `INFO replication` and its `run_id`. Exactly one `nodeProbed` or
   /// `nodeFailed` must follow, bounded by the probe timeout. `isForeign` means that the process
   /// which last answered is not the one that the sentinels monitor.
@@ -77,7 +77,7 @@ public enum TrackerAction: Sendable, Equatable {
 }
 
 /// Decides which node is the master. Pure: reads no clock, does no I/O.
-public protocol Tracker: Sendable {
+package protocol Tracker: Sendable {
   /// The last published view.
   var view: MasterView { get }
   /// A snapshot for operators.
