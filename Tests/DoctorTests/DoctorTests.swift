@@ -86,9 +86,9 @@ struct DoctorTests {
     ),
     (
       "sentinel-stranger", .critical,
-      { $0.strangerSentinels = [DeploymentFacts.Server(host: "10.0.9.9", port: 26379)] }
+      { $0.foreignSentinels = [DeploymentFacts.Server(host: "10.0.9.9", port: 26379)] }
     ),
-    ("sentinel-unheard", .warning, { $0.sentinels[0].isHeard = false }),
+    ("sentinel-unheard", .warning, { $0.sentinels[0].isSubscribed = false }),
     (
       "sentinel-refuses-credentials", .warning,
       { $0.sentinels[0].failure = "authentication failed: WRONGPASS" }

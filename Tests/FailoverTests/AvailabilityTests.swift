@@ -19,7 +19,7 @@ import Testing
       (1200, view(.serving(isProvisional: true), isFenced: true), 400, 300, 200),
       // Without a master nobody says that only writes wait.
       (1300, view(waiting, isFenced: true), 1300, 300, 300),
-      (1500, view(.hopeless(reason: "c")), 1300, 500, 300),
+      (1500, view(.failoverImpossible(reason: "c")), 1300, 500, 300),
       (1600, view(serving), 1600, 600, 300),
       (9000, view(serving), 1600, 600, 300),
     ]

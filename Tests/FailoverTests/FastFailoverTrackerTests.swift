@@ -139,7 +139,7 @@ import Testing
     #expect(driver.commanded.first?.master == Self.a)
     #expect(driver.commanded.first?.sentinel == Driver.sentinels[0], "the lowest MYID")
     #expect(driver.timelines.last?.kind == .crash)
-    #expect(driver.timelines.last?.hastenedMilliseconds != nil)
+    #expect(driver.timelines.last?.fastFailoverMilliseconds != nil)
   }
 
   /// Redis hung, and is killed just before Sentinel takes it for down: two might lead at once.

@@ -154,7 +154,7 @@ import Testing
       driver.poll(3, names: Self.foreign, id: "stranger", peers: [], replicas: [])
       driver.pass(20)
     }
-    #expect(Array(driver.notes[told...]) == [.strangerFound(Driver.sentinels[2])])
+    #expect(Array(driver.notes[told...]) == [.foreignSentinelFound(Driver.sentinels[2])])
     driver.pass(70_000, tick: 1000) { driver in
       driver.poll(1, names: Driver.a, peers: Self.peers(2))
       driver.poll(2, names: Driver.a, peers: Self.peers(1))

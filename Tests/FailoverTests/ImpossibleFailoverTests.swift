@@ -22,7 +22,7 @@ import Testing
 
   /// Where people want requests to wait whatever happens.
   @Test func aLostQuorumIsWaitedForIfSet() {
-    var driver = Driver { $0.whenHopeless = .wait }
+    var driver = Driver { $0.whenImpossible = .wait }
     driver.pollAll(names: Driver.a)
     driver.nodes[Driver.a] = .down
     driver.report(.closed)
@@ -40,7 +40,7 @@ import Testing
     driver.pass(1000)
     #expect(driver.view.isWaiting)
     driver.pass(1000)
-    #expect(driver.view.isHopeless)
+    #expect(driver.view.isFailoverImpossible)
     #expect(driver.notes.contains(.quorumLost(alive: 1, needed: 2)))
     driver.poll(2, names: Driver.a)
     #expect(driver.view.isWaiting)
@@ -61,7 +61,7 @@ import Testing
     driver.nodes[Driver.a] = .down
     driver.report(.closed)
     driver.pass(3_000)
-    #expect(driver.view.isHopeless, "it is known to be gone")
+    #expect(driver.view.isFailoverImpossible, "it is known to be gone")
   }
 
   /// A process may pause for as long as Sentinel itself is patient.
@@ -81,7 +81,7 @@ import Testing
     driver.pass(29_000)
     #expect(driver.view.isWaiting)
     driver.pass(3_000)
-    #expect(driver.view.isHopeless)
+    #expect(driver.view.isFailoverImpossible)
   }
 
   /// The sentinels were told anew, and by hand, who is master: their epochs begin at 0.
@@ -97,7 +97,7 @@ import Testing
           number, names: Driver.c, epoch: 0,
           replicas: [ReplicaRecord(address: Driver.b, flags: .subjectivelyDown)])
       }
-      wasHopeless = wasHopeless || $0.view.isHopeless
+      wasHopeless = wasHopeless || $0.view.isFailoverImpossible
     }
     #expect(!wasHopeless)
     #expect(driver.view.address == Driver.c && driver.isServing)
@@ -151,7 +151,7 @@ import Testing
     let down = peers.map { PeerSentinel(address: $0.address, id: $0.id, flags: .disconnected) }
     driver.poll(1, names: Driver.a, peers: down)
     driver.pass(2000)
-    #expect(driver.view.isHopeless)
+    #expect(driver.view.isFailoverImpossible)
   }
 
   /// Their silence may be this host's own: a switch restarts, or all of them do.
@@ -174,7 +174,7 @@ import Testing
     driver.announce(1, "+try-failover", payload)
     driver.announce(1, "-failover-abort-\(reason)", payload)
     driver.pass(2000)
-    #expect(driver.view.isHopeless)
+    #expect(driver.view.isFailoverImpossible)
     #expect(
       driver.notes.contains(.failoverAborted(sentinel: Driver.sentinels[0], reason: reason)))
     driver.announce(2, "+try-failover", payload)
@@ -183,7 +183,7 @@ import Testing
 
   /// Two candidates took each other's votes, and Sentinel tries again within a request's wait.
   @Test(arguments: [(2500, false), (60_000, true)])
-  func waitsIfSentinelRetriesFailoverSoon(timeoutMilliseconds: Int64, isHopeless: Bool) {
+  func waitsIfSentinelRetriesFailoverSoon(timeoutMilliseconds: Int64, isFailoverImpossible: Bool) {
     var driver = Driver()
     driver.failoverTimeoutMilliseconds = timeoutMilliseconds
     driver.pollAll(names: Driver.a)
@@ -192,7 +192,7 @@ import Testing
     driver.announce(1, "+try-failover", FenceTests.aboutA)
     driver.announce(1, "-failover-abort-not-elected", FenceTests.aboutA)
     driver.pass(4000)
-    #expect(driver.view.isHopeless == isHopeless)
+    #expect(driver.view.isFailoverImpossible == isFailoverImpossible)
     driver.pass(2 * timeoutMilliseconds)
     #expect(driver.view.isWaiting, "it is due now")
   }
@@ -203,11 +203,12 @@ import Testing
     (ReplicaRecord(address: TrackerDriver.b, flags: .disconnected), true),
     (ReplicaRecord(address: TrackerDriver.b), false),
   ])
-  func ineligibleReplicasMakeFailoverImpossible(replica: ReplicaRecord, isHopeless: Bool) {
+  func ineligibleReplicasMakeFailoverImpossible(replica: ReplicaRecord, isFailoverImpossible: Bool)
+  {
     var driver = Self.dead()
     for number in 1...3 { driver.poll(number, names: Driver.a, replicas: [replica]) }
     driver.pass(2000)
-    #expect(driver.view.isHopeless == isHopeless)
+    #expect(driver.view.isFailoverImpossible == isFailoverImpossible)
     driver.poll(1, names: Driver.a, replicas: [ReplicaRecord(address: Driver.c)])
     #expect(driver.view.isWaiting)
   }
@@ -219,7 +220,7 @@ import Testing
       (true, [.disconnected, .subjectivelyDown], true),
     ] as [(Bool, InstanceFlags, Bool)])
   func uncontactedFormerMasterIsEligibleUnlessDown(
-    isAlive: Bool, flags: InstanceFlags, isHopeless: Bool
+    isAlive: Bool, flags: InstanceFlags, isFailoverImpossible: Bool
   ) {
     var driver = Driver.planned(selecting: true)
     driver.promoteB()
@@ -228,11 +229,11 @@ import Testing
     for number in 1...3 { driver.poll(number, names: Driver.b, epoch: 2, replicas: replicas) }
     driver.pass(600)
     #expect(driver.isServing && driver.view.address == Driver.b)
-    #expect((driver.tracker.status.risk != nil) == isHopeless)
+    #expect((driver.tracker.status.risk != nil) == isFailoverImpossible)
     driver.change(Driver.b, to: .dead)
     driver.report(.closed)
     driver.pass(2000)
-    #expect(driver.view.isHopeless == isHopeless && !driver.isServing)
+    #expect(driver.view.isFailoverImpossible == isFailoverImpossible && !driver.isServing)
   }
 
   @Test func unknownMasterNameFailsRequestsAndIsLoggedOncePerSentinel() {
@@ -246,7 +247,7 @@ import Testing
       }
     }
     driver.pass(2000)
-    #expect(driver.view.isHopeless)
+    #expect(driver.view.isFailoverImpossible)
     let unknown = driver.notes.filter {
       if case .masterNameUnknown = $0 { true } else { false }
     }

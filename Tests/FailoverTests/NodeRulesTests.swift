@@ -19,8 +19,8 @@ import Testing
       driver.report(.closed)
       #expect(driver.view.isWaiting)
     }
-    for _ in 1...2 { driver.report(.stoodStill(isRepeated: false)) }
-    #expect(driver.notes.count { $0 == .stoodStill } == 1)
+    for _ in 1...2 { driver.report(.stalled(isRepeated: false)) }
+    #expect(driver.notes.count { $0 == .stalled } == 1)
   }
 
   /// The old master said so before the standstill, and has not answered since.
@@ -31,7 +31,7 @@ import Testing
     driver.pass(100)
     #expect(driver.view.address == Driver.b && driver.view.fence != nil)
     driver.silent = [Driver.a]
-    driver.report(.stoodStill(isRepeated: false))
+    driver.report(.stalled(isRepeated: false))
     for _ in 1...2 { for number in 2...3 { driver.idle(number) } }
     #expect(driver.view.address == Driver.b)
     driver.silent = []
@@ -52,7 +52,7 @@ import Testing
 
   private static func heardByTwoSinceItStoodStill() -> Driver {
     var driver = Driver.settled()
-    driver.report(.stoodStill(isRepeated: false))
+    driver.report(.stalled(isRepeated: false))
     // What was asked before the standstill, then what is asked after it.
     for _ in 1...2 {
       for number in 2...3 { driver.poll(number, names: Driver.a) }
@@ -64,7 +64,7 @@ import Testing
   @Test func waitsForEverySentinelAfterStall() {
     var driver = Self.heardByTwoSinceItStoodStill()
     #expect(driver.view.isWaiting)
-    driver.report(.stoodStill(isRepeated: true))
+    driver.report(.stalled(isRepeated: true))
     driver.poll(1, names: Driver.a)
     driver.leading()
     #expect(driver.view.isWaiting, "it is being replaced")

@@ -124,7 +124,7 @@ private struct RandomRun {
   private mutating func isOfBefore(_ event: TrackerEvent) -> Bool {
     switch event {
     case .linkReported(let report):
-      if case .stoodStill = report.event, generation > 0 {
+      if case .stalled = report.event, generation > 0 {
         old = outstanding.union(Self.sentinels)
       }
       return false
@@ -245,7 +245,7 @@ private struct RandomRun {
       return .linkReported(
         LinkReport(
           generation: number,
-          event: pick([.closed, .readOnly, .ready, .stoodStill(isRepeated: false)])))
+          event: pick([.closed, .readOnly, .ready, .stalled(isRepeated: false)])))
     case 10: return .subscribed(sentinel)
     default: return .tick
     }

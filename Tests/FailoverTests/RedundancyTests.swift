@@ -128,7 +128,7 @@ struct RedundancyTests {
     }
     cluster.run(for: 2000)
     let status = host.tracker.status
-    #expect(status.cluster?.servingShardCount == 0 && !status.view.isHopeless)
+    #expect(status.cluster?.servingShardCount == 0 && !status.view.isFailoverImpossible)
     #expect(status.view.unavailableReason?.contains("(CLUSTERDOWN) (3 of 3") == true)
     #expect(status.redundancy(.count(0))?.isAtRisk == true)
     host.outside = { _, _ in nil }

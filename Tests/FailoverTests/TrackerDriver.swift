@@ -194,7 +194,7 @@ struct TrackerDriver {
 extension MasterView {
   var isProvisional: Bool { state == .serving(isProvisional: true) }
   var isWaiting: Bool { if case .waiting = state { true } else { false } }
-  var isHopeless: Bool { if case .hopeless = state { true } else { false } }
+  var isFailoverImpossible: Bool { if case .failoverImpossible = state { true } else { false } }
 }
 
 // MARK: Failovers

@@ -35,7 +35,7 @@ import Testing
   // MARK: What is waited for
 
   @Test func describesPendingFailoverStep() {
-    var driver = Driver.withReplicas { $0.whenHopeless = .wait }
+    var driver = Driver.withReplicas { $0.whenImpossible = .wait }
     #expect(driver.tracker.status.awaited == nil)
     func awaits(_ words: String, _ comment: Comment) {
       let awaited = driver.tracker.status.awaited ?? "nothing"
@@ -68,7 +68,7 @@ import Testing
     let end = try #require(driver.tracker.status.givesUpMilliseconds)
     #expect(end > driver.now && driver.view.isWaiting)
     driver.pass(end - driver.now + 20)
-    #expect(driver.view.isHopeless)
+    #expect(driver.view.isFailoverImpossible)
   }
 
   // MARK: Before an outage
@@ -113,7 +113,7 @@ import Testing
 
   private static func reason(_ driver: Driver) -> String {
     switch driver.view.state {
-    case .waiting(let reason), .hopeless(let reason): reason
+    case .waiting(let reason), .failoverImpossible(let reason): reason
     case .serving: ""
     }
   }
@@ -148,7 +148,7 @@ import Testing
 
   @Test func outageCausedByStallNamesStall() throws {
     var driver = Driver.settled()
-    driver.report(.stoodStill(isRepeated: false))
+    driver.report(.stalled(isRepeated: false))
     let timeline = try #require(driver.timelines.last)
     #expect(timeline.kind == .outage && timeline.evidence.contains("was stalled"))
   }

@@ -87,8 +87,8 @@ final class FuzzHost {
     let peer = Peer(
       pid: Int32(random.number(0...3)), uid: UInt32(random.pick([0, 33, 1000])), gid: 33,
       processKey: random.chance(80) ? processCount : nil)
-    let entrance = random.chance(10) ? Entrance.tcp : .socket
-    return rig.connect(random.chance(90) ? peer : nil, entrance)
+    let listenerKind = random.chance(10) ? ListenerKind.tcp : .socket
+    return rig.connect(random.chance(90) ? peer : nil, listenerKind)
   }
 
   func processGone() {
@@ -175,7 +175,7 @@ final class FuzzHost {
     case .processSettled(let key):
       guard settling.remove(key) != nil else { return }
       locks.ownerSettled(.process(key), nowMilliseconds: now, random: &random)
-    case .connect, .closeLink, .closeClient, .abortClient, .endInput, .takeLeave, .handOver,
+    case .connect, .closeLink, .closeClient, .abortClient, .endInput, .finishDraining, .handOver,
       .setReading, .pack, .report, .deny, .allow, .database, .note, .sessionNote, .figures:
       break
     }
@@ -268,7 +268,7 @@ extension ProxyConfiguration {
   mutating func vary(_ random: inout SimulationRandom, isCluster: Bool) {
     linksPerGroup = random.number(1...3)
     sparesMax = random.number(0...2)
-    leasesMax = random.number(1...4)
+    dedicatedMax = random.number(1...4)
     waitMilliseconds = random.pick([200, 1500, 15_000])
     commandTimeoutMilliseconds = random.pick([100, 400, 5000])
     checkIdleMilliseconds = random.pick([50, 300, 5000])

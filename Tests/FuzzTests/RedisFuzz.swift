@@ -153,7 +153,7 @@ final class RedisFuzz {
       serve(FakeMaster(port: current.port + 1, runID: "run-\(current.port + 1)"))
     case 2: announce(.serving(isProvisional: true))
     case 3: announce(.waiting(reason: "no answer"))
-    case 4: announce(.hopeless(reason: "none is left"))
+    case 4: announce(.failoverImpossible(reason: "none is left"))
     case 5:
       let covered = random.pick([Int64.min, host.rig.now - 10, host.rig.now + 10])
       announce(

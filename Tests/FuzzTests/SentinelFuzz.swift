@@ -130,7 +130,7 @@ final class SentinelFuzz {
     let event: LinkEvent = random.pick([
       .ready, .closed, .connectFailed, .timedOut, .readOnly, .notMaster(role: "slave"),
       .loading, .busy, .runIDChanged("other"), .authenticationFailed("WRONGPASS"),
-      .stoodStill(isRepeated: false),
+      .stalled(isRepeated: false),
     ])
     return LinkReport(generation: generation, event: event)
   }

@@ -163,7 +163,7 @@ import Testing
   }
 }
 
-/// Clients that connect to the TLS entrance and do not agree.
+/// Clients that connect to the TLS listener and do not complete the handshake.
 @Suite(.realTime) struct HandshakeTests {
   private static let ping = Array("PING\r\nQUIT\r\n".utf8)
   private static let pong = "+PONG\r\n+OK\r\n".utf8.count
@@ -200,7 +200,7 @@ import Testing
   }
 }
 
-/// Which socket is which entrance, whoever has opened it.
+/// Which listener each socket serves, whether systemd or the daemon has opened it.
 @Suite(.realTime) struct HandedOverTests {
   private let folder = "/tmp/holdfast-handed-\(getpid())-\(UInt32.random(in: 0...UInt32.max))"
 

@@ -51,7 +51,7 @@ struct FailoverWaitTests {
     timeline.endedMilliseconds = 1_000
     var reports = FailoverReports()
     reports.record(timeline)
-    var figures = FailoverFigures()
+    var figures = FailoverStatistics()
     figures.addWait(8_000)
     _ = reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 8_100)
     figures.overloaded += 1

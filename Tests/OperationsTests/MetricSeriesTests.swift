@@ -24,7 +24,7 @@ struct MetricSeriesTests {
     }
     #expect(series("holdfast_possibly_lost_writes_total", in: snapshot) == [" 0"])
     addFailover(1)
-    var figures = FailoverFigures()
+    var figures = FailoverStatistics()
     figures.possiblyLost.add("SET a")
     _ = snapshot.failovers.record(figures, worker: 0, failover: 1, nowMilliseconds: 0)
     #expect(series("holdfast_possibly_lost_writes_total", in: snapshot) == [" 1"])

@@ -123,7 +123,7 @@ struct MetricTests {
     var snapshot = Snapshot()
     let events: [LinkEvent] = [
       .closed, .closed, .connectFailed, .notMaster(role: "slave"), .ready,
-      .stoodStill(isRepeated: false),
+      .stalled(isRepeated: false),
     ]
     for event in events { snapshot.counts.linkLosses.add(event) }
     for (reason, count) in [("closed", 2), ("unreachable", 1), ("demoted", 1), ("tls", 0)] {

@@ -19,7 +19,9 @@ struct PageTests {
   @Test func isReadyOnlyWhileServing() {
     let serving = Self.snapshot(.serving(isProvisional: false))
     #expect(Page.ready.answer(serving).code == 200)
-    for state in [MasterView.State.waiting(reason: "refused"), .hopeless(reason: "refused")] {
+    for state in [
+      MasterView.State.waiting(reason: "refused"), .failoverImpossible(reason: "refused"),
+    ] {
       let answer = Page.ready.answer(Self.snapshot(state))
       #expect(answer.code == 503 && answer.text == "no master: refused\n")
       #expect(Page.live.answer(Self.snapshot(state)).code == 200, "a restart would not help")
@@ -54,7 +56,7 @@ struct PageTests {
     (MasterView.State.serving(isProvisional: false), "Serving", "good"),
     (.serving(isProvisional: true), "Serving, failover unconfirmed", "warning"),
     (.waiting(reason: "x"), "Waiting for a master", "warning"),
-    (.hopeless(reason: "x"), "No master", "bad"),
+    (.failoverImpossible(reason: "x"), "No master", "bad"),
   ]) func headingShowsCurrentState(state: MasterView.State, words: String, tone: String) {
     let text = Page.status.answer(Self.snapshot(state)).text
     #expect(text.contains("<h1 class=\"\(tone)\">\(words)</h1>"))
@@ -76,7 +78,7 @@ struct PageTests {
       number: 1, kind: .crash, oldAddress: NodeAddress(host: "10.0.0.2", port: 6379),
       oldGeneration: 1)
     (timeline.firstSignMilliseconds, timeline.cutOverMilliseconds) = (1_000, 2_350)
-    timeline.hastenedMilliseconds = 1_300
+    timeline.fastFailoverMilliseconds = 1_300
     (timeline.endedMilliseconds, timeline.outcome) = (3_350, .switched)
     snapshot.failovers.record(timeline)
     let text = Page.status.answer(snapshot).text

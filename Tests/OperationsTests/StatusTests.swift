@@ -21,7 +21,7 @@ struct StatusTests {
       (.serving(isProvisional: false), "serving", ""),
       (.serving(isProvisional: true), "provisional", ""),
       (.waiting(reason: "it is loading"), "waiting", "it is loading"),
-      (.hopeless(reason: "no replica"), "no-master", "no replica"),
+      (.failoverImpossible(reason: "no replica"), "no-master", "no replica"),
     ] as [(MasterView.State, String, String)])
   func reportsMasterStateAndReason(state: MasterView.State, word: String, reason: String) throws {
     var snapshot = Snapshot()
@@ -154,7 +154,8 @@ struct StatusTests {
         == "master 10.0.0.1:6379 (not confirmed yet), 2 of 3 sentinels reachable, "
         + "4 requests waiting, database 7 rejected")
     #expect(
-      line(.hopeless(reason: "why")).hasPrefix("no master (why), last master 10.0.0.1:6379, "))
+      line(.failoverImpossible(reason: "why")).hasPrefix(
+        "no master (why), last master 10.0.0.1:6379, "))
     #expect(line(.waiting(reason: "why")).hasPrefix("waiting for a master (why), last "))
     #expect(line(.serving(isProvisional: false), isFixed: true).contains(", no Sentinel, "))
     let fence = Fence(number: 1, reason: "a failover", sinceMilliseconds: 0)

@@ -11,7 +11,7 @@ import Testing
   private let root = Peer(pid: 1, uid: 0, gid: 0)
   private let app = Peer(pid: 2, uid: 33, gid: 33)
 
-  /// The TCP entrance asks for a password; root may administer.
+  /// The TCP listener asks for a password; root may administer.
   private func rig(_ clientsMax: Int, hasTCP: Bool = true) -> Rig {
     Rig.serving {
       $0.clientsMax = clientsMax

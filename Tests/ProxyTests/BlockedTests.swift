@@ -313,7 +313,7 @@ import Testing
   @Test func timeBlockedCountsTowardNeitherDeadlineNorWaitStatistics() {
     let rig = Rig.serving(old) {
       $0.sparesMax = 1
-      $0.leasesMax = 1
+      $0.dedicatedMax = 1
       $0.waitMilliseconds = 2_000
     }
     let holder = rig.connect()

@@ -148,7 +148,7 @@ import Testing
   @Test func oneProcessCannotExhaustConnectionLimits() {
     let rig = Rig.serving {
       $0.clientsMax = 40
-      $0.leasesMax = 8
+      $0.dedicatedMax = 8
       $0.sparesMax = 8
     }
     func peer(_ key: UInt64) -> Peer { Peer(pid: 5, uid: 5, gid: 5, processKey: key) }

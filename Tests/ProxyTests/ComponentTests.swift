@@ -36,7 +36,7 @@ private final class Bench {
   func connect(uid: UInt32 = 1000) -> Client {
     let client = context.clients.insert {
       Client(
-        id: $0, number: 1, peer: Peer(pid: 1, uid: uid, gid: uid), entrance: .socket,
+        id: $0, number: 1, peer: Peer(pid: 1, uid: uid, gid: uid), listenerKind: .socket,
         origin: .connection, upstream: upstream, configuration: context.configuration,
         nowMilliseconds: context.now)
     }

@@ -9,7 +9,7 @@ import Testing
   /// The timers run before any socket is read, as they do after `SIGCONT`.
   private static func stall(_ shard: StampedShard, for milliseconds: Int64) {
     shard.rig.now += milliseconds
-    shard.rig.worker.stoodStill(nowMilliseconds: shard.rig.now)
+    shard.rig.worker.stalled(nowMilliseconds: shard.rig.now)
     shard.rig.worker.tick(nowMilliseconds: shard.rig.now)
     shard.announce()
   }

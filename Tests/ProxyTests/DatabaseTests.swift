@@ -72,7 +72,7 @@ import Testing
     rig.serve(FakeMaster())
     rig.advance(100)
     #expect(client.replies() == ["+OK", "+PONG"])
-    rig.announce(.hopeless(reason: "none"))
+    rig.announce(.failoverImpossible(reason: "none"))
     #expect(rig.send(late, "SELECT 6").first?.hasPrefix("-NOMASTER") == true)
     rig.expectNothingHeld()
   }

@@ -50,7 +50,7 @@ import Testing
   @Test func eachSubscribeGetsNewDeadline() {
     let rig = Rig.serving {
       $0.sparesMax = 1
-      $0.leasesMax = 1
+      $0.dedicatedMax = 1
       $0.waitMilliseconds = 1_000
     }
     let holder = rig.connect()

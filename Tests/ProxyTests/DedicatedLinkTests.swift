@@ -261,7 +261,7 @@ private func words(_ replies: [String]) -> [String] {
 @Suite struct DedicatedPoolTests {
   @Test func exhaustedPoolWaitsThenReturnsOverloaded() {
     let rig = Rig.serving {
-      $0.leasesMax = 1
+      $0.dedicatedMax = 1
       $0.waitMilliseconds = 1_000
     }
     let holder = rig.connect()

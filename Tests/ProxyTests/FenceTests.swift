@@ -100,7 +100,7 @@ import Testing
     let client = connectAnswered(rig, master, "SET a 1") {
       if !isUsed { rig.announce(.waiting(reason: "no answer")) }
       rig.now += 3000
-      rig.worker.stoodStill(nowMilliseconds: rig.now)
+      rig.worker.stalled(nowMilliseconds: rig.now)
     }
     #expect(client.replies().isEmpty)
     rig.announce(.waiting(reason: "it is asked"))
@@ -124,7 +124,7 @@ import Testing
     let rig = Rig.serving(master)
     let client = rig.connect()
     rig.now += 3000
-    rig.worker.stoodStill(nowMilliseconds: rig.now)
+    rig.worker.stalled(nowMilliseconds: rig.now)
     rig.send(client, "SET a 1")
     rig.announce(
       .serving(isProvisional: false), replicaCount: 1, heardMilliseconds: rig.now - 3000)

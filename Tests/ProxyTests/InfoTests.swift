@@ -140,7 +140,7 @@ struct InfoTests {
       #expect(info[unknown] == nil, "\(unknown) is not invented")
     }
     #expect(rig.send(client, "INFO clients holdfast")[0].hasPrefix("# Clients\r\nconnected"))
-    rig.announce(.hopeless(reason: "no quorum"))
+    rig.announce(.failoverImpossible(reason: "no quorum"))
     #expect(rig.send(client, "INFO")[0].contains("holdfast_state:waiting"))
     rig.expectNothingHeld()
   }

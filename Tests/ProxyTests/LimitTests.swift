@@ -306,7 +306,7 @@ private func words(_ replies: [String]) -> [String] {
   }
 
   @Test func disconnectRemovesClientFromWaitQueues() {
-    let rig = Rig { $0.leasesMax = 1 }
+    let rig = Rig { $0.dedicatedMax = 1 }
     let waiting = rig.connect()
     rig.push(waiting, "GET a", "PING")
     rig.leave(waiting)

@@ -62,7 +62,7 @@ struct LogThrottleTests {
 
   @Test func poolExhaustionLoggingIsRateLimited() {
     let rig = Rig.serving {
-      $0.leasesMax = 1
+      $0.dedicatedMax = 1
       $0.waitMilliseconds = 60_000
     }
     func fillAndEmpty() {

@@ -44,7 +44,7 @@ private func words(_ replies: [String]) -> [String] {
     let rig = Rig()
     let client = rig.connect()
     #expect(rig.send(client, "GET a").isEmpty)
-    rig.announce(.hopeless(reason: "quorum lost"))
+    rig.announce(.failoverImpossible(reason: "quorum lost"))
     rig.pump()
     let replies = client.replies()
     #expect(words(replies) == ["-NOMASTER"])

@@ -33,7 +33,7 @@ import Testing
     #expect(client.isClosed)
     #expect(rig.worker.statistics.wrongPasswords == 8)
     let notes = rig.workerNotes.filter { if case .passwordRefused = $0 { true } else { false } }
-    #expect(notes == [.passwordRefused(entrance: .tcp, pid: 0, total: 1)], "not a line each")
+    #expect(notes == [.passwordRefused(listenerKind: .tcp, pid: 0, total: 1)], "not a line each")
     rig.expectNothingHeld()
   }
 

@@ -19,7 +19,7 @@ extension [String] {
 
   init() {
     rig = Rig.serving(master) {
-      $0.leasesMax = 1
+      $0.dedicatedMax = 1
       $0.waitMilliseconds = 500
     }
     client = rig.connect()
@@ -27,7 +27,7 @@ extension [String] {
 
   /// Sends a command while there is no master, then brings the master back.
   private func reject(_ command: String) {
-    rig.announce(.hopeless(reason: "no quorum"))
+    rig.announce(.failoverImpossible(reason: "no quorum"))
     #expect(rig.send(client, command).errorCodes == ["-NOMASTER"])
     rig.announce(.serving(isProvisional: false))
   }

@@ -40,7 +40,7 @@ import Testing
 
   @Test func waitsAreSummedAcrossWorkers() {
     var reports = FailoverReports()
-    var figures = FailoverFigures()
+    var figures = FailoverStatistics()
     for wait in 1...100 { figures.addWait(Int64(wait)) }
     #expect(reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 0) == false)
     reports.record(timeline(1))
@@ -69,7 +69,7 @@ import Testing
   ) {
     var timeline = timeline(1)
     (timeline.history, timeline.possiblyLostBytes) = (history, 512)
-    var figures = FailoverFigures()
+    var figures = FailoverStatistics()
     var lost = ProvisionalWrites()
     for _ in 0..<writes { lost.add("SET a") }
     figures.add(lost)
@@ -97,7 +97,7 @@ import Testing
   @Test func keepsOnlyLatestReports() {
     var reports = FailoverReports()
     for number in 1...40 { reports.record(timeline(UInt64(number))) }
-    #expect(reports.record(FailoverFigures(), worker: 0, failover: 1, nowMilliseconds: 0) == nil)
+    #expect(reports.record(FailoverStatistics(), worker: 0, failover: 1, nowMilliseconds: 0) == nil)
     #expect(reports.all.map(\.timeline.number) == Array(9...40))
     #expect(reports.failoverCount == 40 && reports.outageCount == 0)
   }
@@ -117,8 +117,10 @@ import Testing
     let expected: [Int] = [1] + Array(26...41)
     #expect(kept == expected)
     #expect(reports.failoverCount == 1 && reports.outageCount == 40)
-    #expect(reports.record(FailoverFigures(), worker: 0, failover: 25, nowMilliseconds: 0) == nil)
-    #expect(reports.record(FailoverFigures(), worker: 0, failover: 42, nowMilliseconds: 0) == false)
+    #expect(
+      reports.record(FailoverStatistics(), worker: 0, failover: 25, nowMilliseconds: 0) == nil)
+    #expect(
+      reports.record(FailoverStatistics(), worker: 0, failover: 42, nowMilliseconds: 0) == false)
   }
 
   @Test func abortedFailoverIsNotCounted() {
@@ -134,7 +136,7 @@ import Testing
 
   @Test func lostWritesStayCountedWhenTheirReportIsGone() {
     var reports = FailoverReports()
-    var figures = FailoverFigures()
+    var figures = FailoverStatistics()
     figures.possiblyLost.add("SET a*")
     _ = reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 0)
     for number: UInt64 in 1...40 { reports.record(timeline(number)) }
@@ -149,7 +151,7 @@ import Testing
     over.endedMilliseconds = 2_000
     over.outcome = .switched
     reports.record(over)
-    var figures = FailoverFigures()
+    var figures = FailoverStatistics()
     figures.noMaster = 1
     #expect(reports.record(figures, worker: 0, failover: 1, nowMilliseconds: 3_000) == true)
     figures.noMaster = 500
@@ -198,7 +200,7 @@ import Testing
   @Test func restartIsNotSummarizedAsFailover() {
     var restart = timeline(4)
     (restart.kind, restart.newAddress) = (.restart, restart.oldAddress)
-    var figures = FailoverFigures()
+    var figures = FailoverStatistics()
     figures.addWait(7)
     let report = FailoverReport(
       number: 4, beganMilliseconds: 0, timeline: restart, figures: figures)

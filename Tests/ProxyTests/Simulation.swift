@@ -32,7 +32,7 @@ final class Simulation {
     rig = Rig {
       $0.linksPerGroup = settings.links
       $0.sparesMax = 2
-      $0.leasesMax = 4
+      $0.dedicatedMax = 4
       $0.waitMilliseconds = 1_500
       $0.commandTimeoutMilliseconds = 400
       $0.checkIdleMilliseconds = 300

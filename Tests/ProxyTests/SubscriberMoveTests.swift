@@ -231,7 +231,7 @@ import Testing
 
   @Test func resubscribesMoreClientsThanSpareConnections() {
     let master = FakeMaster()
-    let rig = Rig.serving(master) { $0.leasesMax = 8 }
+    let rig = Rig.serving(master) { $0.dedicatedMax = 8 }
     let clients = (0..<8).map { _ in subscribed(rig, 2) }
     for client in clients { _ = client.replies() }
     rig.cut(master)
@@ -282,7 +282,7 @@ import Testing
     let master = FakeMaster()
     let rig = Rig.serving(master) {
       $0.sparesMax = 0
-      $0.leasesMax = 64
+      $0.dedicatedMax = 64
     }
     let clients = (0..<20).map { _ in subscribed(rig, 2) }
     for client in clients { _ = client.replies() }

@@ -38,7 +38,7 @@ import Testing
 
   @Test func aWriteIsAnsweredIfFailoverIsImpossible() {
     #expect(answerLate("INCR a") == [])
-    rig.announce(.hopeless(reason: "no replica"))
+    rig.announce(.failoverImpossible(reason: "no replica"))
     rig.pump()
     #expect(client.replies() == [":1"])
   }

@@ -68,7 +68,7 @@ import Testing
   }
 
   @Test func anImpossibleFailoverFailsOnlyItsOwnClients() {
-    rig.announce(.hopeless(reason: "no replica"))
+    rig.announce(.failoverImpossible(reason: "no replica"))
     #expect(rig.send(affected, "GET a").first?.hasPrefix("-NOMASTER") == true)
     expectOtherIsServed("1")
   }

@@ -40,7 +40,7 @@ struct LoadTests {
     #expect(settings.gateway.workerCount == 2)
     #expect(settings.gateway.proxy.linksPerGroup == 7)
     #expect(settings.gateway.proxy.sparesMax == 10)
-    #expect(settings.gateway.proxy.leasesMax == 64)
+    #expect(settings.gateway.proxy.dedicatedMax == 64)
   }
 
   @Test func theDefaultFileIsReadIfItExists() throws {

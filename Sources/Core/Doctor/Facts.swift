@@ -58,7 +58,7 @@ package struct DeploymentFacts: Sendable, Equatable {
     /// asked; nil where one could.
     package var quorumRefusal: String?
     /// Whether a sentinel's events reach this host; nil if unknown.
-    package var isHeard: Bool?
+    package var isSubscribed: Bool?
     /// Time until its certificate expires; nil if it uses no TLS or did not answer.
     package var certificateDaysLeft: Int?
 
@@ -214,7 +214,7 @@ package struct DeploymentFacts: Sendable, Equatable {
   /// Entries of `sentinel.addresses` that do not answer, and that the others no longer list.
   package var forgottenSentinels: [Server] = []
   /// Those that watch another deployment's master of the same name. They are asked nothing.
-  package var strangerSentinels: [Server] = []
+  package var foreignSentinels: [Server] = []
   /// Separate processes with the same ID. ``sentinels`` has only one of them.
   package var clonedSentinels: [Server] = []
   /// How many sentinels `sentinel.addresses` names.

@@ -3,7 +3,8 @@
 // Which sentinels there are, and whether this host can use them.
 extension Doctor {
   static let sentinelChecks: [Check] = [
-    sharedID, sentinelCount, sentinelReach, sentinelMargin, forgotten, strangers, unheard,
+    sharedID, sentinelCount, sentinelReach, sentinelMargin, forgotten, foreignSentinels,
+    missingSubscriptions,
     sentinelAnswers,
   ]
 
@@ -102,8 +103,8 @@ extension Doctor {
     }
   }
 
-  private static let strangers: Check = { facts in
-    facts.strangerSentinels.map {
+  private static let foreignSentinels: Check = { facts in
+    facts.foreignSentinels.map {
       Finding(
         .critical, "sentinel-stranger", $0.address,
         "this sentinel monitors another deployment's master with the same name",
@@ -114,8 +115,8 @@ extension Doctor {
   }
 
   /// Without events, the daemon polls ten times a second, which can be too slow.
-  private static let unheard: Check = { facts in
-    facts.reachableSentinels.filter { $0.isHeard == false && $0.settingsRefusal == nil }.map {
+  private static let missingSubscriptions: Check = { facts in
+    facts.reachableSentinels.filter { $0.isSubscribed == false && $0.settingsRefusal == nil }.map {
       Finding(
         .warning, "sentinel-unheard", $0.address,
         "this host cannot subscribe to the sentinel's events",

@@ -26,7 +26,7 @@ package enum LinkEvent: Hashable, Sendable {
   case tlsFailed(String)
   /// The worker was stalled (a stopped process, an overloaded host) and may have missed a failover.
   /// It repeats the report until it gets a newer view.
-  case stoodStill(isRepeated: Bool)
+  case stalled(isRepeated: Bool)
   /// The worker's event loop did not run for a while: it was idle or briefly stalled. It asks for a
   /// view that includes everything the sentinels have sent so far.
   case wasQuiet
@@ -36,7 +36,7 @@ package enum LinkEvent: Hashable, Sendable {
   case confirmationWanted
 
   /// A thread that runs later than this counts as stalled. Busy hosts cause shorter delays.
-  package static let standstillMilliseconds: Int64 = 500
+  package static let stallMilliseconds: Int64 = 500
   /// The idle time after which a worker reports ``wasQuiet``. A failover takes longer than this
   /// from its announcement to the promotion.
   package static let quietMilliseconds: Int64 = 120
@@ -44,7 +44,7 @@ package enum LinkEvent: Hashable, Sendable {
   /// Whether the event casts doubt on the master.
   var isFailure: Bool {
     switch self {
-    case .ready, .stoodStill, .wasQuiet, .replicasWanted, .confirmationWanted: false
+    case .ready, .stalled, .wasQuiet, .replicasWanted, .confirmationWanted: false
     case .closed, .connectFailed, .timedOut, .readOnly, .notMaster, .loading, .busy, .runIDChanged,
       .authenticationFailed, .tlsFailed:
       true

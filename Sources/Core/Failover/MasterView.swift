@@ -10,7 +10,7 @@ package struct MasterView: Sendable, Equatable {
     /// There is no usable master yet. Requests wait for a limited time.
     case waiting(reason: String)
     /// There is no usable master, and failover is impossible. Requests fail immediately.
-    case hopeless(reason: String)
+    case failoverImpossible(reason: String)
   }
 
   /// Increases with each new pair of address and run_id; 0 before the first.
@@ -78,9 +78,9 @@ package struct MasterView: Sendable, Equatable {
     state: .waiting(reason: "no master has been verified yet"))
 
   /// Whether failover is impossible, so that requests should not wait.
-  package var isHopeless: Bool {
+  package var isFailoverImpossible: Bool {
     switch state {
-    case .hopeless: true
+    case .failoverImpossible: true
     case .serving, .waiting: false
     }
   }
@@ -88,7 +88,7 @@ package struct MasterView: Sendable, Equatable {
   var unavailableReason: String? {
     switch state {
     case .serving: nil
-    case .waiting(let reason), .hopeless(let reason): reason
+    case .waiting(let reason), .failoverImpossible(let reason): reason
     }
   }
 
@@ -108,7 +108,7 @@ package struct MasterView: Sendable, Equatable {
   package var isServing: Bool {
     switch state {
     case .serving: true
-    case .waiting, .hopeless: false
+    case .waiting, .failoverImpossible: false
     }
   }
 }

@@ -23,11 +23,11 @@ package enum TrackerNote: Sendable, Equatable {
   /// Writes resume.
   case fenceLifted(number: UInt64, reason: String)
   /// Failover is impossible, so requests fail immediately.
-  case hopeless(reason: String)
+  case failoverImpossible(reason: String)
   /// The master is dead or its host is lost, and a fast failover was requested.
-  case failoverHastened(NodeAddress, sentinel: NodeAddress)
+  case fastFailoverRequested(NodeAddress, sentinel: NodeAddress)
   /// The master is unreachable, but fast failover was skipped for this reason.
-  case failoverNotHastened(NodeAddress, reason: String)
+  case fastFailoverRefused(NodeAddress, reason: String)
   /// A sentinel began a failover.
   case failoverStarted(sentinel: NodeAddress)
   /// A sentinel aborted a failover; `reason` is the event's suffix, such as `no-good-slave`.
@@ -49,7 +49,7 @@ package enum TrackerNote: Sendable, Equatable {
   /// Sentinels report different masters for the same epoch.
   case sentinelsDisagree(epoch: UInt64, masters: [NodeAddress])
   /// A sentinel watches another deployment whose master has the same name.
-  case strangerFound(NodeAddress)
+  case foreignSentinelFound(NodeAddress)
   /// The watched sentinels changed.
   case sentinelSetChanged([NodeAddress])
   /// A sentinel entered or left TILT mode, in which it decides nothing.
@@ -63,7 +63,7 @@ package enum TrackerNote: Sendable, Equatable {
   /// A peer refused our credentials.
   case authenticationFailed(NodeAddress, isSentinel: Bool, message: String)
   /// This process was stalled. Requests wait until the master is verified again.
-  case stoodStill
+  case stalled
   /// TLS with a peer failed.
   case tlsFailed(NodeAddress, isSentinel: Bool, message: String)
 }
@@ -88,10 +88,10 @@ extension TrackerNote: CustomStringConvertible {
         + "writes to it since the promotion may be lost"
     case .fenceRaised(let number, let reason): "writes paused (fence \(number)): \(reason)"
     case .fenceLifted(let number, let reason): "writes resumed (fence \(number)): \(reason)"
-    case .hopeless(let reason): "no master, and failover is impossible: \(reason)"
-    case .failoverHastened(let node, let sentinel):
+    case .failoverImpossible(let reason): "no master, and failover is impossible: \(reason)"
+    case .fastFailoverRequested(let node, let sentinel):
       "master \(node) is unavailable; asked sentinel \(sentinel) for a fast failover"
-    case .failoverNotHastened(let node, let reason):
+    case .fastFailoverRefused(let node, let reason):
       "master \(node) is unavailable; skipping fast failover and waiting for Sentinel: "
         + reason
     case .failoverStarted(let sentinel): "sentinel \(sentinel) is attempting a failover"
@@ -116,7 +116,7 @@ extension TrackerNote: CustomStringConvertible {
     case .sentinelsDisagree(let epoch, let masters):
       "sentinels report different masters for epoch \(epoch) "
         + "(\(masters.map(\.description).joined(separator: " and "))); keeping the current master"
-    case .strangerFound(let sentinel):
+    case .foreignSentinelFound(let sentinel):
       "sentinel \(sentinel) monitors another deployment with the same master name; "
         + "ignoring its reports"
     case .sentinelSetChanged(let sentinels):
@@ -134,7 +134,7 @@ extension TrackerNote: CustomStringConvertible {
     case .authenticationFailed(let node, let isSentinel, let message):
       "\(isSentinel ? "sentinel" : "Redis") \(node) rejected the credentials: \(message) "
         + "(check \(isSentinel ? "sentinel" : "redis").passwordFile)"
-    case .stoodStill:
+    case .stalled:
       "holdfastd was stalled; re-verifying the master before sending requests"
     case .tlsFailed(let node, let isSentinel, let message):
       "TLS handshake with \(isSentinel ? "sentinel" : "Redis") \(node) failed: \(message)"

@@ -19,11 +19,11 @@ package struct TrackerStatus: Sendable, Equatable {
     /// Why it did not answer the last poll.
     package var failure: String?
     /// Whether its events reach this host.
-    package var isHeard: Bool
+    package var isSubscribed: Bool
     /// Whether this seed was replaced: it used to answer, and the others no longer list it.
     package var isForgotten: Bool
     /// Whether it monitors another deployment with the same master name.
-    package var isStranger: Bool
+    package var isForeign: Bool
     /// See ``VoteOnlySentinel``.
     package var restriction = QuorumRestriction.lifted
     /// The known names of the sentinel's host.
@@ -51,11 +51,11 @@ package struct TrackerStatus: Sendable, Equatable {
     package init(
       address: NodeAddress, id: String?, isReachable: Bool, master: NodeAddress?,
       configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil,
-      isHeard: Bool = false, isForgotten: Bool = false, isStranger: Bool = false
+      isSubscribed: Bool = false, isForgotten: Bool = false, isForeign: Bool = false
     ) {
       hosts = [address.host]
-      self.isStranger = isStranger
-      self.isHeard = isHeard
+      self.isForeign = isForeign
+      self.isSubscribed = isSubscribed
       self.isForgotten = isForgotten
       self.opinion = opinion
       self.failure = failure
@@ -80,7 +80,7 @@ package struct TrackerStatus: Sendable, Equatable {
   /// Replicas of the master as last reported.
   package var replicas: [ReplicaRecord]
   /// The number of fast failovers that this host has requested.
-  package var failoversHastened: Int
+  package var fastFailoverCount: Int
   /// Whether maintenance mode suspends fast failover. Checked only if fast failover is enabled.
   package var isMaintained: Bool
 
@@ -120,7 +120,7 @@ package struct TrackerStatus: Sendable, Equatable {
   /// Excludes foreign sentinels, and those with an outdated epoch after losing their configuration
   /// file: the others would not accept their failover.
   package var sentinelsToCommand: [Sentinel] {
-    let answering = sentinels.filter { $0.isReachable && !$0.isStranger }
+    let answering = sentinels.filter { $0.isReachable && !$0.isForeign }
     let newest = answering.compactMap(\.configEpoch).max()
     return answering.filter { $0.configEpoch == newest }
       .sorted { $0.id ?? "~" < $1.id ?? "~" }
@@ -130,7 +130,7 @@ package struct TrackerStatus: Sendable, Equatable {
   package init(
     view: MasterView = .initial, configEpoch: UInt64 = 0, sentinels: [Sentinel] = [],
     sentinelsReachable: Int = 0, sentinelsKnown: Int = 0, replicas: [ReplicaRecord] = [],
-    failoversHastened: Int = 0, isMaintained: Bool = false
+    fastFailoverCount: Int = 0, isMaintained: Bool = false
   ) {
     self.view = view
     self.configEpoch = configEpoch
@@ -138,7 +138,7 @@ package struct TrackerStatus: Sendable, Equatable {
     self.sentinelsReachable = sentinelsReachable
     self.sentinelsKnown = sentinelsKnown
     self.replicas = replicas
-    self.failoversHastened = failoversHastened
+    self.fastFailoverCount = fastFailoverCount
     self.isMaintained = isMaintained
   }
 }

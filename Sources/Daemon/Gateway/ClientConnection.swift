@@ -17,7 +17,7 @@ final class ClientConnection: StreamOwner {
   }
 
   private let worker: WorkerLoop
-  private let entrance: Entrance
+  private let listenerKind: ListenerKind
   private var socket: StreamSocket?
   private(set) var id: ClientID?
   /// See ``RequestPace``.
@@ -26,16 +26,16 @@ final class ClientConnection: StreamOwner {
 
   /// Takes ownership of an accepted descriptor.
   init(
-    _ descriptor: CInt, _ entrance: Entrance, worker: WorkerLoop, poller: Poller,
+    _ descriptor: CInt, _ listenerKind: ListenerKind, worker: WorkerLoop, poller: Poller,
     buffer: UnsafeMutableRawBufferPointer
   ) {
     self.worker = worker
-    self.entrance = entrance
+    self.listenerKind = listenerKind
     socket = StreamSocket(
       descriptor, poller: poller, buffer: buffer, marks: Self.marks, owner: self)
     guard socket != nil else { return }
-    let peer = entrance == .socket ? PeerCredentials.read(descriptor) : nil
-    id = worker.clientConnected(self, entrance, peer: peer)
+    let peer = listenerKind == .socket ? PeerCredentials.read(descriptor) : nil
+    id = worker.clientConnected(self, listenerKind, peer: peer)
   }
 
   func received(_ bytes: UnsafeRawBufferPointer) {
@@ -66,7 +66,7 @@ final class ClientConnection: StreamOwner {
   /// then writes. If the connection closed between those steps, the write would fail, which
   /// phpredis reports as a missing key. Instead, a request that arrives during the delay is not
   /// executed, and the driver reads EOF in place of a reply.
-  func takeLeave(nowMilliseconds: Int64) -> Bool {
+  func finishDraining(nowMilliseconds: Int64) -> Bool {
     guard farewell == nil, let socket, socket.isOpen, socket.isSettled, !hasUnreadInput else {
       return false
     }
@@ -101,7 +101,7 @@ final class ClientConnection: StreamOwner {
   func endInput() -> Bool {
     // Anything that an idle client writes after it was sent EOF is read and discarded.
     guard farewell?.isIdle != true else { return true }
-    guard entrance == .socket, let socket, socket.isOpen else { return false }
+    guard listenerKind == .socket, let socket, socket.isOpen else { return false }
     return shutdown(socket.descriptor, CInt(SHUT_RD)) == 0
   }
 
@@ -115,7 +115,7 @@ final class ClientConnection: StreamOwner {
   }
 
   func peerGroups() -> [UInt32] {
-    guard entrance == .socket, let socket else { return [] }
+    guard listenerKind == .socket, let socket else { return [] }
     return PeerGroups.read(socket.descriptor)
   }
 
@@ -126,7 +126,7 @@ final class ClientConnection: StreamOwner {
     guard let open = socket else { return }
     socket = nil
     // On TCP, any intermediary can send a reset, so it does not show what the client has read.
-    let hasUnread = entrance == .socket ? open.hasUnread : !open.isSettled
+    let hasUnread = listenerKind == .socket ? open.hasUnread : !open.isSettled
     open.close()
     guard let id else { return }
     self.id = nil
@@ -155,7 +155,7 @@ final class ClientConnection: StreamOwner {
         deadlineMilliseconds: nowMilliseconds + worker.lingerMilliseconds)
     }
     // Data accepted by a Unix-domain socket remains readable even after this end is closed.
-    let isCertain = socket.isSettled && (entrance == .socket || unread == 0)
+    let isCertain = socket.isSettled && (listenerKind == .socket || unread == 0)
     guard !isCertain, nowMilliseconds < farewell?.deadlineMilliseconds ?? 0 else {
       close()
       return true

@@ -90,10 +90,12 @@ package final class Gateway: Sendable {
     serve(descriptor, .socket, isKept: isKept)
   }
 
-  private func serve(_ descriptor: CInt, _ entrance: Entrance, isKept: Bool) {
+  private func serve(_ descriptor: CInt, _ listenerKind: ListenerKind, isKept: Bool) {
     Self.neverBlock(descriptor)
     listeners.withLockedValue { $0.descriptors.append((descriptor, isKept)) }
-    for worker in workers { worker.eventLoop.execute { worker.value.listen(descriptor, entrance) } }
+    for worker in workers {
+      worker.eventLoop.execute { worker.value.listen(descriptor, listenerKind) }
+    }
   }
 
   /// A descriptor opened by another process may be in blocking mode.

@@ -92,8 +92,8 @@ final class WorkerLoop: ReactorWork {
     let (now, lastMilliseconds) = (NIODeadline.now().uptimeNanoseconds, nowMilliseconds)
     worker.nowMicroseconds = Int64(now / 1000)
     nowMilliseconds = Int64(now / 1_000_000)
-    if nowMilliseconds - dueMilliseconds > LinkEvent.standstillMilliseconds {
-      worker.stoodStill(nowMilliseconds: nowMilliseconds)
+    if nowMilliseconds - dueMilliseconds > LinkEvent.stallMilliseconds {
+      worker.stalled(nowMilliseconds: nowMilliseconds)
     } else if nowMilliseconds - lastMilliseconds > LinkEvent.quietMilliseconds {
       worker.wasQuiet(nowMilliseconds: nowMilliseconds)
     }
@@ -166,9 +166,9 @@ final class WorkerLoop: ReactorWork {
   // MARK: Events from sockets
 
   /// Starts accepting connections from a listening socket.
-  func listen(_ descriptor: CInt, _ entrance: Entrance) {
+  func listen(_ descriptor: CInt, _ listenerKind: ListenerKind) {
     acceptors.append(
-      Acceptor(descriptor, poller: poller) { [unowned self] in accept($0, entrance) })
+      Acceptor(descriptor, poller: poller) { [unowned self] in accept($0, listenerKind) })
   }
 
   func stopListening() {
@@ -183,7 +183,7 @@ final class WorkerLoop: ReactorWork {
     acceptors.removeAll { $0.descriptor == descriptor }
   }
 
-  private func accept(_ descriptor: CInt, _ entrance: Entrance) {
+  private func accept(_ descriptor: CInt, _ listenerKind: ListenerKind) {
     guard !shared.descriptors.isAmongLast(descriptor) else {
       _ = worker.refuseConnection().withUnsafeBytes {
         send(descriptor, $0.baseAddress, $0.count, CInt(MSG_NOSIGNAL))
@@ -193,9 +193,9 @@ final class WorkerLoop: ReactorWork {
     }
     let place = shared.placement.chooseWorker(acceptedBy: index)
     if place == index {
-      serve(descriptor, entrance)
+      serve(descriptor, listenerKind)
     } else {
-      shared.placement.hand(descriptor, entrance, to: place)
+      shared.placement.hand(descriptor, listenerKind, to: place)
     }
   }
 
@@ -203,9 +203,9 @@ final class WorkerLoop: ReactorWork {
   ///
   /// - Parameter state: The connection state handed over by the old process, or nil for a new
   ///   client.
-  func serve(_ descriptor: CInt, _ entrance: Entrance, _ state: ConnectionState? = nil) {
+  func serve(_ descriptor: CInt, _ listenerKind: ListenerKind, _ state: ConnectionState? = nil) {
     let connection = ClientConnection(
-      descriptor, entrance, worker: self, poller: poller, buffer: buffer)
+      descriptor, listenerKind, worker: self, poller: poller, buffer: buffer)
     guard let id = connection.id else { return shared.placement.clientGone(index) }
     guard var state else {
       if shared.descriptors.contains(descriptor) { worker.clientUsesReservedDescriptor(id) }
@@ -216,7 +216,7 @@ final class WorkerLoop: ReactorWork {
   }
 
   func clientConnected(
-    _ connection: ClientConnection, _ entrance: Entrance, peer: Peer?
+    _ connection: ClientConnection, _ listenerKind: ListenerKind, peer: Peer?
   ) -> ClientID {
     let needsGroups = configuration.proxy.access?.needsGroups ?? false
     let groups = needsGroups ? connection.peerGroups() : []
@@ -226,7 +226,7 @@ final class WorkerLoop: ReactorWork {
         groups: groups)
     }
     let id = worker.clientConnected(
-      peer: known, entrance: entrance, nowMilliseconds: nowMilliseconds)
+      peer: known, listenerKind: listenerKind, nowMilliseconds: nowMilliseconds)
     let slot = Int(id.slot)
     while clients.count <= slot { clients.append(nil) }
     clients[slot] = connection
@@ -296,7 +296,7 @@ final class WorkerLoop: ReactorWork {
   func askItself(_ words: [String]) -> EventLoopFuture<RESPValue> {
     let promise = loop.makePromise(of: RESPValue.self)
     let id = worker.clientConnected(
-      peer: nil, entrance: .inside, nowMilliseconds: nowMilliseconds)
+      peer: nil, listenerKind: .inside, nowMilliseconds: nowMilliseconds)
     let request = inner.begin(id, words, promise)
     request.withUnsafeBytes { worker.clientReceived(id, $0, nowMilliseconds: nowMilliseconds) }
     return promise.futureResult
@@ -345,7 +345,7 @@ final class WorkerLoop: ReactorWork {
       endInner(id)
       connection(id)?.close()
     case .endInput(let id): endInput(id)
-    case .takeLeave(let id): takeLeave(id)
+    case .finishDraining(let id): finishDraining(id)
     case .handOver(let id): handOver(id)
     case .setReading(let id, let isReading): connection(id)?.setReading(isReading)
     case .report(let report): self.report(report)
@@ -374,10 +374,10 @@ final class WorkerLoop: ReactorWork {
     }
   }
 
-  private func takeLeave(_ id: ClientID) {
+  private func finishDraining(_ id: ClientID) {
     // The client may have sent a request since this action was queued, and must get its reply.
     guard worker.isBetweenRequests(id), let connection = connection(id),
-      connection.takeLeave(nowMilliseconds: nowMilliseconds)
+      connection.finishDraining(nowMilliseconds: nowMilliseconds)
     else { return }
     closing.append(connection)
   }

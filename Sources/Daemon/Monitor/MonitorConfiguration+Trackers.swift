@@ -9,12 +9,12 @@ extension MonitorConfiguration {
     settings.probeMilliseconds = intervals.probeMilliseconds
     settings.pollMilliseconds = intervals.pollMilliseconds
     settings.urgentProbeMilliseconds = Backoff.jittered(timings.urgentPollMilliseconds)
-    settings.hopelessAfterMilliseconds = timings.hopelessAfterMilliseconds
+    settings.impossibleAfterMilliseconds = timings.impossibleAfterMilliseconds
     settings.earlyCutOver = earlyCutOver
     settings.usesFastFailover = usesFastFailover
     settings.hostLoss = hostLoss
     settings.repointsReplicas = repointsReplicas
-    settings.whenHopeless = whenHopeless
+    settings.whenImpossible = whenImpossible
     settings.fastFailoverDelayMilliseconds = Int64.random(in: 0...30)
     settings.provisionalMilliseconds = timings.provisionalMilliseconds
     settings.waitMilliseconds = timings.waitMilliseconds

@@ -54,7 +54,7 @@ package struct MonitorConfiguration: Sendable {
     /// The wait after credentials were refused.
     package var refusedBackoffMilliseconds: Int64 = 5000
     /// How long failover must be impossible before requests fail immediately.
-    package var hopelessAfterMilliseconds: Int64 = 1500
+    package var impossibleAfterMilliseconds: Int64 = 1500
     /// How long a promoted replica accepts writes without a majority's confirmation.
     package var provisionalMilliseconds = TrackerConfiguration.usualProvisionalMilliseconds
     /// How long writes stay fenced for a failover whose leader is unreachable.
@@ -87,7 +87,7 @@ package struct MonitorConfiguration: Sendable {
   /// Whether to trigger a failover when the master is provably dead.
   package var usesFastFailover: Bool
   /// What happens to requests while failover is impossible.
-  package var whenHopeless: WhenHopeless
+  package var whenImpossible: WhenImpossible
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
   /// Whether writes stop waiting for a slow replica, and a slow master is replaced.
@@ -123,7 +123,7 @@ package struct MonitorConfiguration: Sendable {
     timings: Timings = Timings(),
     earlyCutOver: EarlyCutOver = .always,
     usesFastFailover: Bool = false,
-    whenHopeless: WhenHopeless = .fail
+    whenImpossible: WhenImpossible = .fail
   ) {
     self.mode = mode
     self.sentinelCredentials = sentinelCredentials
@@ -134,6 +134,6 @@ package struct MonitorConfiguration: Sendable {
     self.timings = timings
     self.earlyCutOver = earlyCutOver
     self.usesFastFailover = usesFastFailover
-    self.whenHopeless = whenHopeless
+    self.whenImpossible = whenImpossible
   }
 }

@@ -115,7 +115,7 @@ struct MonitorLoop: ControlLoop {
   /// Reports a stall of this process. The next items in the inbox may predate it.
   mutating func stalled(_ tasks: inout DiscardingTaskGroup) {
     let report = LinkReport(
-      generation: tracker.view.generation, event: .stoodStill(isRepeated: false))
+      generation: tracker.view.generation, event: .stalled(isRepeated: false))
     process([.event(.linkReported(report))], &tasks)
   }
 

@@ -84,7 +84,7 @@ package final class TopologyMonitor: Sendable {
       tasks.addTask { await self.restrictSickSentinel(following: restrictions.stream) }
       var notifiedAt = Int64.min / 2
       for await _ in inbox.signals {
-        if clock.lateMilliseconds > LinkEvent.standstillMilliseconds { loop.stalled(&tasks) }
+        if clock.lateMilliseconds > LinkEvent.stallMilliseconds { loop.stalled(&tasks) }
         let wasFailingOver = loop.isFailingOver
         loop.process(inbox.drain(), &tasks)
         clock.arm(milliseconds: loop.tickMilliseconds)
@@ -126,7 +126,7 @@ package final class TopologyMonitor: Sendable {
     guard case .link(_, let link) = report else { return inbox.post(.cluster(.reported(report))) }
     switch link.event {
     // These do not depend on the shard, so the reports for all shards are merged.
-    case .ready, .wasQuiet, .stoodStill: self.report(LinkReport(generation: 0, event: link.event))
+    case .ready, .wasQuiet, .stalled: self.report(LinkReport(generation: 0, event: link.event))
     default: inbox.post(.cluster(.reported(report)))
     }
   }

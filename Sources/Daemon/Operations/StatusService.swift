@@ -152,7 +152,7 @@ package struct StatusService: Service {
         "master \(master)\(isProvisional ? " (not confirmed yet)" : "")"
           + (status.view.fence.map { ", writes paused (\($0.reason))" } ?? "")
       case .waiting(let reason): "waiting for a master (\(reason)), last master \(master)"
-      case .hopeless(let reason): "no master (\(reason)), last master \(master)"
+      case .failoverImpossible(let reason): "no master (\(reason)), last master \(master)"
       }
     let refused = refusedDatabases.map { ", database \($0) rejected" }.joined()
     return "\(head), \(sentinels), "

@@ -207,7 +207,7 @@ extension KeyTable {
         + "Holdfast opens one immediately, then another about every 2 s or on demand.",
       isAdvanced: true),
     Field(
-      "leasedPerWorker", \.proxy.leasesMax, .integer(1...4096), unit: "connections",
+      "leasedPerWorker", \.proxy.dedicatedMax, .integer(1...4096), unit: "connections",
       "Maximum dedicated connections, other than those of `pool.blockingPerWorker`. Further "
         + "clients wait up to `failover.waitMilliseconds`, then get `OVERLOADED`.",
       details: "Redis's `maxclients` must cover the total for all hosts."),
@@ -334,7 +334,7 @@ extension KeyTable {
         + "guides/switchover.md in the manual."
     ),
     Field(
-      "whenImpossible", \.whenHopeless, .choice,
+      "whenImpossible", \.whenImpossible, .choice,
       "When no failover is possible: fail immediately with `NOMASTER` and the reason, or wait as "
         + "usual.",
       details:

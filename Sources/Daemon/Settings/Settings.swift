@@ -42,7 +42,7 @@ package struct Settings: Sendable {
   /// `failover.spreadMasters`: whether to spread a cluster's masters over its hosts.
   package var spreadsMasters = false
   /// `failover.whenImpossible`: what happens to requests while no failover is possible.
-  package var whenHopeless = WhenHopeless.fail
+  package var whenImpossible = WhenImpossible.fail
   /// When a write is acknowledged.
   package var durability = Durability()
   /// Files with the encryption keys for session data.

@@ -292,7 +292,7 @@ extension Reader {
   private mutating func checkBounds(_ wrong: Set<String>) {
     let proxy = settings.gateway.proxy
     let bounds: [(lower: String, Int, upper: String, Int)] = [
-      ("pool.sparesPerWorker", proxy.sparesMax, "pool.leasedPerWorker", proxy.leasesMax),
+      ("pool.sparesPerWorker", proxy.sparesMax, "pool.leasedPerWorker", proxy.dedicatedMax),
       (
         "sessions.idleSeconds", Int(proxy.sessions.idleSeconds), "sessions.absoluteSeconds",
         Int(proxy.sessions.absoluteSeconds)

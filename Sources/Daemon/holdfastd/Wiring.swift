@@ -57,7 +57,7 @@ struct Wiring {
         .init(context: { redis.value }, serverName: settings.redis.tls.serverName)
       },
       timings: timings, earlyCutOver: settings.earlyCutOver,
-      usesFastFailover: settings.usesFastFailover, whenHopeless: settings.whenHopeless)
+      usesFastFailover: settings.usesFastFailover, whenImpossible: settings.whenImpossible)
     minimumPriority = settings.minimumPriority
   }
 
@@ -114,8 +114,8 @@ struct Wiring {
     if settings.listen.passwordFile != nil { proxy.guarded.insert(.socket) }
     // Connections are reserved for each protected listener, so a disabled one must not count.
     if settings.tcp.address != nil { proxy.guarded.insert(.tcp) }
-    proxy.password = { entrance in
-      switch entrance {
+    proxy.password = { listenerKind in
+      switch listenerKind {
       case .socket: socket?.value ?? ""
       case .tcp: tcp?.value ?? ""
       case .inside: ""

@@ -35,7 +35,7 @@ struct ClusterFastFailoverTests {
     #expect(host.forced == [])
     cluster.run(for: 260)
     #expect(host.route(0) == 3 && host.forced.count == 1)
-    #expect(host.tracker.status.failoversHastened == 1)
+    #expect(host.tracker.status.fastFailoverCount == 1)
   }
 
   @Test func itIsOffByDefault() {
@@ -203,7 +203,7 @@ struct ClusterFastFailoverTests {
     #expect(host.electionCount == 1 && cluster.failoverCount == 0)
     cluster.run(for: 500)
     #expect(host.electionCount == 2 && host.route(0) == 3)
-    #expect(host.tracker.status.failoversHastened == 1)
+    #expect(host.tracker.status.fastFailoverCount == 1)
   }
 
   @Test func aDeclinedRequestIsNotCounted() {
@@ -211,9 +211,9 @@ struct ClusterFastFailoverTests {
     for _ in 0..<300 where host.forced.isEmpty { cluster.run(for: 1) }
     for node in cluster.nodes.indices { cluster.nodes[node].currentEpoch += 1 }
     cluster.run(for: 100)
-    #expect(host.forced.count == 1 && host.tracker.status.failoversHastened == 0)
+    #expect(host.forced.count == 1 && host.tracker.status.fastFailoverCount == 0)
     cluster.run(for: 1400)
-    #expect(host.route(0) == 3 && host.tracker.status.failoversHastened == 1)
+    #expect(host.route(0) == 3 && host.tracker.status.fastFailoverCount == 1)
   }
 
   @Test func anotherShardsElectionOnlyDelaysTheRequest() {

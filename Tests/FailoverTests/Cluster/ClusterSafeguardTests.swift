@@ -48,7 +48,7 @@ struct ClusterSafeguardTests {
 
   @Test func aReplicasLossAndReturnAreLogged() {
     let host = startedHost()
-    host.report(.stoodStill(isRepeated: false), shard: 0)
+    host.report(.stalled(isRepeated: false), shard: 0)
     cluster.run(for: 100)
     for condition in [SimulatedCluster.Condition.dead, .running] {
       cluster.set(4, condition)
@@ -78,10 +78,11 @@ struct ClusterSafeguardTests {
     let host = startedHost()
     for node in [3, 0] { cluster.set(node, .dead) }
     cluster.run(for: 10_000)
-    #expect(host.view.shards[0].isHopeless && host.tracker.status.view.isHopeless)
+    #expect(
+      host.view.shards[0].isFailoverImpossible && host.tracker.status.view.isFailoverImpossible)
     cluster.nodes[1].hostFailure = .refused
     cluster.run(for: 2000)
-    #expect(!host.tracker.status.view.isHopeless, "requests for shard 1 still wait")
+    #expect(!host.tracker.status.view.isFailoverImpossible, "requests for shard 1 still wait")
   }
 
   @Test func theLagIsMeasuredAgainstTheShardsMaster() {

@@ -40,7 +40,7 @@ struct ClusterSimulationTests {
       case 2: cluster.promote(cluster.random.pick(replicas))
       case 3 where other != master: cluster.move(slot..<slot + 1, from: master, to: other)
       default:
-        for host in hosts { host.report(.stoodStill(isRepeated: false), shard: 0) }
+        for host in hosts { host.report(.stalled(isRepeated: false), shard: 0) }
       }
       run(300)
       cluster.catchUp(stale)

@@ -236,7 +236,7 @@ struct ClusterTrackerTests {
   @Test func anElectionThatBeganDuringAStallIsNoticed() {
     let host = startedHost()
     for node in 1..<6 { cluster.nodes[node].lines[0].isFailed = true }
-    host.report(.stoodStill(isRepeated: false), shard: 0)
+    host.report(.stalled(isRepeated: false), shard: 0)
     cluster.run(for: 100)
     #expect([0, 6000].map(host.route) == [nil, 1])
   }
@@ -261,7 +261,7 @@ struct ClusterTrackerTests {
   @Test func aReplicaThatAnsweredBeforeItsMasterDoesNotConfirmIt() {
     let host = startedHost()
     host.delayMilliseconds[cluster.address(0)] = 20
-    host.report(.stoodStill(isRepeated: false), shard: 0)
+    host.report(.stalled(isRepeated: false), shard: 0)
     cluster.run(for: 10)
     cluster.nodes[0].isStale = true
     cluster.promote(3)
@@ -305,7 +305,7 @@ struct ClusterTrackerTests {
 
   @Test func failoversAndRestartsAreReported() {
     let host = startedHost()
-    host.report(.stoodStill(isRepeated: false), shard: 0)
+    host.report(.stalled(isRepeated: false), shard: 0)
     cluster.run(for: 100)
     #expect(host.timelines.isEmpty)
     cluster.promote(3)
@@ -320,7 +320,7 @@ struct ClusterTrackerTests {
     let host = startedHost()
     cluster.nodes[0].isStale = true
     cluster.promote(3)
-    host.report(.stoodStill(isRepeated: false), shard: 1)
+    host.report(.stalled(isRepeated: false), shard: 1)
     #expect(host.view.shards.allSatisfy { !$0.isServing && $0.heardMilliseconds == cluster.now })
     cluster.run(for: 100)
     #expect(host.isServing && host.route(0) == 3)

@@ -14,22 +14,23 @@ struct ShardFaultTests {
 
   init() { cluster.suspicionMilliseconds = 2000 }
 
-  private func startedHost(_ whenImpossible: WhenHopeless = .fail) -> SimulatedHost {
+  private func startedHost(_ whenImpossible: WhenImpossible = .fail) -> SimulatedHost {
     let host = SimulatedHost(cluster, whenImpossible: whenImpossible)
     cluster.run(for: 100)
     return host
   }
 
-  @Test(arguments: [SimulatedCluster.Condition.dead, .frozen], WhenHopeless.allCases)
+  @Test(arguments: [SimulatedCluster.Condition.dead, .frozen], WhenImpossible.allCases)
   func aShardWithoutNodesFailsAsConfigured(
-    condition: SimulatedCluster.Condition, whenImpossible: WhenHopeless
+    condition: SimulatedCluster.Condition, whenImpossible: WhenImpossible
   ) {
     let host = startedHost(whenImpossible)
     for node in [0, 3] { cluster.set(node, condition) }
     cluster.run(for: 3000)
-    #expect(!host.view.shards[0].isHopeless, "the master may only be restarting")
+    #expect(!host.view.shards[0].isFailoverImpossible, "the master may only be restarting")
     cluster.run(for: 4000)
-    #expect(host.view.shards.map(\.isHopeless) == [whenImpossible == .fail, false, false])
+    #expect(
+      host.view.shards.map(\.isFailoverImpossible) == [whenImpossible == .fail, false, false])
     #expect(host.log.contains("no replica that could be promoted") == (whenImpossible == .fail))
     cluster.set(0, .running)
     cluster.run(for: 2000)
@@ -42,14 +43,14 @@ struct ShardFaultTests {
     for node in [0, 1, 3, 4] { cluster.set(node, .frozen) }
     cluster.run(for: 10_000)
     #expect(host.view.shards.map(\.isServing) == [false, false, true])
-    #expect(!host.view.shards.contains { $0.isHopeless })
+    #expect(!host.view.shards.contains { $0.isFailoverImpossible })
   }
 
   @Test func requestsWaitIfOnlyThisHostHasLostTheShard() {
     let host = startedHost()
     for node in [0, 3] { cluster.nodes[node].hostFailure = .timedOut }
     cluster.run(for: 10_000)
-    #expect(!host.view.shards[0].isServing && !host.view.shards[0].isHopeless)
+    #expect(!host.view.shards[0].isServing && !host.view.shards[0].isFailoverImpossible)
   }
 
   @Test func requestsWaitForASlowElection() {
@@ -57,7 +58,7 @@ struct ShardFaultTests {
     let host = startedHost()
     cluster.set(0, .dead)
     cluster.run(for: 10_000)
-    #expect(!host.view.shards[0].isServing && !host.view.shards[0].isHopeless)
+    #expect(!host.view.shards[0].isServing && !host.view.shards[0].isFailoverImpossible)
   }
 
   @Test(arguments: [false, true]) func onlyASwitchoverLeavesAResponsiveMaster(isCrash: Bool) {

@@ -25,7 +25,7 @@ struct ShardReportTests {
     #expect(timeline.shard == 1 && timeline.kind == .crash && timeline.outcome == .switched)
     #expect(timeline.oldAddress == cluster.address(1))
     #expect(timeline.newAddress == cluster.address(4))
-    #expect((timeline.hastenedMilliseconds != nil) == fastFailover)
+    #expect((timeline.fastFailoverMilliseconds != nil) == fastFailover)
     let numbers: [UInt64] = host.recorder.numbered(host.view).shards.map { $0.failoverNumber }
     #expect(numbers == [0, 1, 0])
   }

@@ -36,7 +36,7 @@ final class SimulatedHost {
 
   init(
     _ cluster: SimulatedCluster, seeds: [NodeAddress]? = nil, fastFailover: Bool = false,
-    hostLossMilliseconds: Int64 = 0, whenImpossible: WhenHopeless = .fail,
+    hostLossMilliseconds: Int64 = 0, whenImpossible: WhenImpossible = .fail,
     identity: ClusterIdentity? = nil
   ) {
     self.cluster = cluster

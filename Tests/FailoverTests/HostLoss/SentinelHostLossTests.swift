@@ -31,7 +31,8 @@ import Testing
   }
 
   /// Silences the master's host. Returns how long it took to request a failover, if one was.
-  private mutating func loseHost(answering: [Int] = [1, 2, 3], isHeard: Bool = false) -> Int64? {
+  private mutating func loseHost(answering: [Int] = [1, 2, 3], isSubscribed: Bool = false) -> Int64?
+  {
     let since = driver.now
     driver.silent.insert(Self.a)
     driver.now += 130
@@ -39,7 +40,7 @@ import Testing
       driver.now += 20
       let silence = HostSilence(sinceMilliseconds: since, checkedMilliseconds: driver.now)
       driver.send(hostLoss: .silent(Self.a, silence))
-      driver.silentMilliseconds = isHeard ? 0 : driver.now - since + 300
+      driver.silentMilliseconds = isSubscribed ? 0 : driver.now - since + 300
       var records = Self.replicas
       for index in records.indices {
         records[index].infoAgeMilliseconds = recordedAt.map { driver.now - since - $0 }
@@ -159,9 +160,9 @@ import Testing
       )
     }
     let delay = loseHost(
-      answering: obstacle == .minority ? [1] : [1, 2], isHeard: obstacle == .heard)
+      answering: obstacle == .minority ? [1] : [1, 2], isSubscribed: obstacle == .heard)
     #expect(delay == nil && closedLinks.isEmpty)
-    #expect(driver.notes.count { if case .failoverNotHastened = $0 { true } else { false } } == 1)
+    #expect(driver.notes.count { if case .fastFailoverRefused = $0 { true } else { false } } == 1)
   }
 
   @Test mutating func aHostThatSeesTheFailoverFirstAlsoReportsACrash() {

@@ -41,7 +41,7 @@ import Testing
     let requests = fail(25, replicaOffset: 99)
     #expect(requests.isEmpty)
     let reason = "replica \(nodeB) is missing writes"
-    #expect(effects.notes == [.failoverNotHastened(nodeA, reason: reason)])
+    #expect(effects.notes == [.fastFailoverRefused(nodeA, reason: reason)])
   }
 
   /// The wait for an unreachable first sentinel gives other hosts time to ask that one.

@@ -37,8 +37,8 @@ import Testing
     input.lose(0...1)
     update()
     update(after: 4999)
-    #expect(!publisher.view.isServing && !publisher.view.isHopeless)
+    #expect(!publisher.view.isServing && !publisher.view.isFailoverImpossible)
     update()
-    #expect(publisher.view.isHopeless)
+    #expect(publisher.view.isFailoverImpossible)
   }
 }

@@ -33,7 +33,7 @@ final class SimulatedSentinels: SimulatedDeployment {
 
   var rig: Rig { model.rig }
   var status: TrackerStatus { model.tracker.status }
-  var fastFailoverCount: Int { model.coverage["failoverHastened"] }
+  var fastFailoverCount: Int { model.coverage["fastFailoverRequested"] }
 
   var isSettled: Bool {
     if model.now < leaderTimeoutEnd, model.tracker.view.isFenced { return false }

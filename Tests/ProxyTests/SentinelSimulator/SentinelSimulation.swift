@@ -41,7 +41,7 @@ final class SentinelSimulation {
     ) {
       $0.linksPerGroup = 1 + Int(seed % 2)
       $0.sparesMax = 2
-      $0.leasesMax = 8
+      $0.dedicatedMax = 8
       $0.inFlightPerClientMax = 30
       $0.inFlightMax = 150
     }
@@ -316,7 +316,7 @@ final class SentinelSimulation {
       SentinelSimulation.Fault.allCases.map { "fault \($0)" } + [
         "INCR acknowledged", "command retried", "UNCERTAIN", "failover followed", "fenceRaised",
         "fenceLifted", "early cut-over", "generationConfirmed", "generationAbandoned",
-        "failoverHastened", "tilt",
+        "fastFailoverRequested", "tilt",
       ], by: "the cluster simulator")
   }
 

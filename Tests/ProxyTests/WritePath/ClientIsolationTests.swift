@@ -70,7 +70,7 @@ import Testing
   @Test(arguments: [0, 6]) func idleWorkersLeaveRoomForTransactions(blockingMax: Int) {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
-      ($0.leasesMax, $0.blockingMax, $0.waitMilliseconds) = (2, blockingMax, 500)
+      ($0.dedicatedMax, $0.blockingMax, $0.waitMilliseconds) = (2, blockingMax, 500)
     }
     master.isPatient = true
     let workers = (0..<8).map { _ in rig.connect() }

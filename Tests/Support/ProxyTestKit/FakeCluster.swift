@@ -69,7 +69,9 @@ package final class FakeCluster {
           ? .waiting(reason: "shard \(shard) is down") : .serving(isProvisional: false),
         replicaCount: 1, heardMilliseconds: rig.now)
     }
-    for shard in lost { shards[shard].state = .hopeless(reason: "shard \(shard) is lost") }
+    for shard in lost {
+      shards[shard].state = .failoverImpossible(reason: "shard \(shard) is lost")
+    }
     for shard in unverified { shards[shard].state = .waiting(reason: "not verified yet") }
     for shard in switchedOver { shards[shard].isFormerMasterResponsive = true }
     var view = ClusterView(shards: shards, slots: slots)

@@ -135,9 +135,9 @@ package final class Rig {
 
   // MARK: Clients
 
-  package func connect(_ peer: Peer? = nil, _ entrance: Entrance = .socket) -> FakeClient {
+  package func connect(_ peer: Peer? = nil, _ listenerKind: ListenerKind = .socket) -> FakeClient {
     let client = FakeClient(
-      id: worker.clientConnected(peer: peer, entrance: entrance, nowMilliseconds: now))
+      id: worker.clientConnected(peer: peer, listenerKind: listenerKind, nowMilliseconds: now))
     clients[client.id] = client
     client.logIndex = replyLog?.count ?? 0
     replyLog?.append([])
@@ -249,7 +249,8 @@ package final class Rig {
       client.isClosed = true
       if case .abortClient = action { client.wasAborted = true }
       leave(client)
-    case .endInput(let id), .takeLeave(let id): worker.clientInputEnded(id, nowMilliseconds: now)
+    case .endInput(let id), .finishDraining(let id):
+      worker.clientInputEnded(id, nowMilliseconds: now)
     case .handOver(let id):
       if let client = clients[id], client.unsentBytes == 0,
         let state = worker.handOver(id, hasUnreadInput: client.hasUnreadInput)

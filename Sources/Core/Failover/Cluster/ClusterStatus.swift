@@ -86,8 +86,9 @@ extension ClusterTracker {
       let reason =
         unacceptedReason
         ?? "shard \(first): \(reportedView(ofShard: first).unavailableReason ?? "")\(others)"
-      let isImpossible = !masterless.isEmpty && masterless.allSatisfy { view.shards[$0].isHopeless }
-      overall.state = isImpossible ? .hopeless(reason: reason) : .waiting(reason: reason)
+      let isImpossible =
+        !masterless.isEmpty && masterless.allSatisfy { view.shards[$0].isFailoverImpossible }
+      overall.state = isImpossible ? .failoverImpossible(reason: reason) : .waiting(reason: reason)
     } else if owners.isEmpty {
       overall.state = .waiting(reason: view.shards[0].unavailableReason ?? "no slot is assigned")
     } else {
@@ -121,7 +122,7 @@ extension ClusterTracker {
     cluster.awaitsAcceptance = unacceptedReason != nil
     var status = TrackerStatus(
       view: overallView, configEpoch: shards.map(\.epoch).max() ?? 0,
-      failoversHastened: fastFailover.count, isMaintained: fastFailover.maintenance == .marked)
+      fastFailoverCount: fastFailover.count, isMaintained: fastFailover.maintenance == .marked)
     cluster.hasVerifiedMaster = cluster.owners.contains { view.shards[$0.index].isServing }
     status.cluster = cluster
     status.layout = ServerLayout(self, cluster)

@@ -22,7 +22,7 @@ package struct ClusterTracker: Sendable {
     /// The hash slot of ``MasterTracker/maintenanceKey``.
     package var maintenanceSlot = 0
     /// What happens to the requests for a shard that cannot fail over.
-    package var whenImpossible = WhenHopeless.fail
+    package var whenImpossible = WhenImpossible.fail
 
     package init(seeds: [NodeAddress]) {
       self.seeds = seeds.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
@@ -365,7 +365,7 @@ package struct ClusterTracker: Sendable {
       let input = ClusterInput(members: members, table: table, now: now)
       publishers[index].requestConfirmation(input, &probes)
     case .link(let index, let link):
-      if case .stoodStill = link.event {
+      if case .stalled = link.event {
         stalled(&notes)
       } else if link.event != .wasQuiet {
         guard link.event != .ready, table[index] != nil,
@@ -379,7 +379,7 @@ package struct ClusterTracker: Sendable {
 
   /// Any shard may have failed over during a stall, so all nodes are verified again.
   private mutating func stalled(_ notes: inout [ClusterNote]) {
-    if view.shards.contains(where: \.isServing) { notes.append(.common(.stoodStill)) }
+    if view.shards.contains(where: \.isServing) { notes.append(.common(.stalled)) }
     for member in members.all { probes.invalidate(member.address) }
     for index in publishers.indices { publishers[index].stalled() }
     silentHosts = SilentHosts()
@@ -402,7 +402,8 @@ package struct ClusterTracker: Sendable {
       shards[index].heardMilliseconds = heardMilliseconds
       if let reason = unacceptedReason, !shards[index].isServing {
         shards[index].state =
-          shards[index].isHopeless ? .hopeless(reason: reason) : .waiting(reason: reason)
+          shards[index].isFailoverImpossible
+          ? .failoverImpossible(reason: reason) : .waiting(reason: reason)
       } else if case .waiting(let reason) = shards[index].state, mayBeMisaddressed(shard: index) {
         shards[index].state = .waiting(reason: "\(reason); \(ProbeFailure.addressingHint)")
       }

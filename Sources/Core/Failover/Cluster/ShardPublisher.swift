@@ -165,8 +165,10 @@ struct ShardPublisher {
     guard let cause, now - (impossibleSince ?? now) >= Self.impossibleMilliseconds else {
       return view.state = .waiting(reason: reason)
     }
-    if !view.isHopeless { notes.append(.common(.hopeless(reason: "\(reason); \(cause)"))) }
-    view.state = .hopeless(reason: "\(reason); \(cause)")
+    if !view.isFailoverImpossible {
+      notes.append(.common(.failoverImpossible(reason: "\(reason); \(cause)")))
+    }
+    view.state = .failoverImpossible(reason: "\(reason); \(cause)")
   }
 
   /// Why the cluster cannot replace a master that is down; nil if it can, or if it may be up.
@@ -182,7 +184,8 @@ struct ShardPublisher {
     // `fail?` is one node's opinion, and that node may be cut off together with this host.
     let voters = input.voters
     let trustsSuspicion =
-      view.isHopeless || 2 * voters.count { probes.identity(of: $0) != nil } > voters.count
+      view.isFailoverImpossible
+      || 2 * voters.count { probes.identity(of: $0) != nil } > voters.count
     func isDown(_ member: ClusterMember) -> Bool {
       guard member.isFailed || member.isSuspected && trustsSuspicion else { return false }
       if case .failed(.busy) = probes.result(at: member.address) { return false }

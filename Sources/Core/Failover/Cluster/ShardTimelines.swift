@@ -204,7 +204,7 @@ package struct ShardTimelines: Sendable {
     timeline.newAddress = new.address
     timeline.newGeneration = new.generation
     timeline.firstSignMilliseconds = old.troubledSince ?? now
-    timeline.hastenedMilliseconds = old.forcedAt
+    timeline.fastFailoverMilliseconds = old.forcedAt
     timeline.cutOverMilliseconds = now
     timeline.endedMilliseconds = now
     timeline.outcome = .switched

@@ -61,7 +61,7 @@ package struct FixedTracker: Tracker {
       isProbing = false
       failed(failure, nowMilliseconds, into: &actions)
     case .linkReported(let report):
-      if case .stoodStill = report.event {
+      if case .stalled = report.event {
         stalled(nowMilliseconds, into: &actions)
       } else if report.event == .wasQuiet {
         var next = view
@@ -92,7 +92,7 @@ package struct FixedTracker: Tracker {
     next.heardMilliseconds = MasterView.acknowledgement(at: now, after: view.heardMilliseconds)
     if view.isServing {
       next.state = .waiting(reason: "re-verifying \(address)")
-      actions.append(.note(.stoodStill))
+      actions.append(.note(.stalled))
     }
     publish(next, into: &actions)
   }

@@ -307,7 +307,7 @@ package struct MasterTracker: Tracker {
 
   private mutating func linkReported(_ report: LinkReport) {
     switch report.event {
-    case .stoodStill(let isRepeated):
+    case .stalled(let isRepeated):
       // A repeated report must not restart a verification that is in progress.
       guard !isRepeated || view.isServing else { return }
       publisher.acknowledge(at: now)

@@ -52,7 +52,7 @@ struct TimelineRecorder {
 
   mutating func fastFailover(_ input: TrackerInput, _ effects: inout Effects) {
     begin(.crash, input, &effects)
-    current?.hastenedMilliseconds = input.now
+    current?.fastFailoverMilliseconds = input.now
   }
 
   mutating func fenced(_ input: TrackerInput, _ effects: inout Effects) {
@@ -223,7 +223,7 @@ struct TimelineRecorder {
       let master = input.nodes[generation.address]
       guard master?.result != .unknown else { return }
       sawSign(at: input.now)
-      if gap?.wasStalled == true, master?.identity != nil, !input.view.isHopeless {
+      if gap?.wasStalled == true, master?.identity != nil, !input.view.isFailoverImpossible {
         reason = "holdfastd was stalled and had to re-verify the master"
       }
     } else {

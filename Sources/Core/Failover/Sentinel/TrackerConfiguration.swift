@@ -24,7 +24,7 @@ package enum EarlyCutOver: String, Sendable, CaseIterable {
 
 /// What happens to requests while failover is impossible, for example without a quorum or a
 /// replica.
-package enum WhenHopeless: String, Sendable, CaseIterable {
+package enum WhenImpossible: String, Sendable, CaseIterable {
   /// They wait as usual, because an operator may be fixing the problem.
   case wait
   /// They fail immediately with the reason.
@@ -50,9 +50,9 @@ package struct TrackerConfiguration: Sendable {
   /// How long a majority must report a lower epoch, over two polls, before it is accepted.
   package var resetMilliseconds: Int64 = 3000
   /// What happens to requests while failover is impossible.
-  package var whenHopeless = WhenHopeless.fail
+  package var whenImpossible = WhenImpossible.fail
   /// How long failover must be impossible before that is reported.
-  package var hopelessAfterMilliseconds: Int64 = 1500
+  package var impossibleAfterMilliseconds: Int64 = 1500
   /// At startup, how long to wait for other sentinels after the first reply.
   package var settleMilliseconds: Int64 = 200
   /// After this much silence, a sentinel is tried at the address that others list for it.

@@ -35,7 +35,7 @@ package struct VoteOnlySentinel: Sendable {
   package mutating func decide(
     _ sentinels: [TrackerStatus.Sentinel], _ speeds: NodeSpeeds, now: Int64
   ) -> Decision {
-    let own = sentinels.filter { !$0.isStranger && !$0.isForgotten }
+    let own = sentinels.filter { !$0.isForeign && !$0.isForgotten }
     let restricted = own.filter(\.isVoteOnly).sorted { $0.id ?? "" < $1.id ?? "" }
     let earlier = observation.take()
     let reachable = restricted.filter(\.isReachable)

@@ -80,7 +80,7 @@ package struct FailoverTimeline: Sendable, Equatable {
   /// The first `+odown`.
   package var objectivelyDownMilliseconds: Int64?
   /// This host requested a fast failover.
-  package var hastenedMilliseconds: Int64?
+  package var fastFailoverMilliseconds: Int64?
   /// Writes began to wait.
   package var fencedMilliseconds: Int64?
   /// The leader chose a replica.
@@ -100,7 +100,8 @@ package struct FailoverTimeline: Sendable, Equatable {
   package var startMilliseconds: Int64? {
     firstSignMilliseconds
       ?? [
-        objectivelyDownMilliseconds, hastenedMilliseconds, fencedMilliseconds, selectedMilliseconds,
+        objectivelyDownMilliseconds, fastFailoverMilliseconds, fencedMilliseconds,
+        selectedMilliseconds,
         promotionSeenMilliseconds, cutOverMilliseconds, confirmedMilliseconds, endedMilliseconds,
       ].compactMap { $0 }.min()
   }

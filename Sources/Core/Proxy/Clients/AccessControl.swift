@@ -200,7 +200,7 @@ struct AccessControl: WorkerComponent {
   /// Unix user, because they may not have the password during an incident.
   func isOpenToOperators(_ client: Client, _ command: LocalCommand) -> Bool {
     // Health checks run as any user.
-    if command == .holdfastPing { return client.entrance == .socket }
+    if command == .holdfastPing { return client.listenerKind == .socket }
     let commands: [LocalCommand] = [.console, .holdfastFailovers, .holdfastLocks, .clientList]
     return commands.contains(command)
       && configuration.access.map { isAdministrator(client, $0) } ?? false

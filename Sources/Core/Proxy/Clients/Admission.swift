@@ -23,8 +23,8 @@ final class Admission: WorkerComponent {
     fileprivate(set) var requestsMax: Int
     fileprivate(set) var bytesMax: Int
 
-    init(_ entrance: Entrance, _ configuration: ProxyConfiguration, at now: Int64) {
-      isRestricted = configuration.guarded.contains(entrance)
+    init(_ listenerKind: ListenerKind, _ configuration: ProxyConfiguration, at now: Int64) {
+      isRestricted = configuration.guarded.contains(listenerKind)
       restrictedMilliseconds = now
       requestsMax = configuration.inFlightPerClientMax
       bytesMax = configuration.inFlightBytesPerClientMax
@@ -54,18 +54,18 @@ final class Admission: WorkerComponent {
       context.reply(client) { $0.writeError(Self.isFull) }
       return context.close(client)
     }
-    if counts.hasTooManyUnauthenticated(client.entrance, of: configuration.clientsMax) {
-      _ = evictOldestUnauthenticated(client.entrance, but: client.id)
+    if counts.hasTooManyUnauthenticated(client.listenerKind, of: configuration.clientsMax) {
+      _ = evictOldestUnauthenticated(client.listenerKind, but: client.id)
     }
-    guard isOverfull(client.entrance), !makeRoom(for: client) else { return }
-    guard client.entrance == .socket else { return evict(client) }
+    guard isOverfull(client.listenerKind), !makeRoom(for: client) else { return }
+    guard client.listenerKind == .socket else { return evict(client) }
     admitAsReserved(client)
   }
 
   /// Refuses a client that holds a reserved file descriptor, unless it may be an operator.
   func restrictForDescriptor(_ client: Client) {
     client.admission.usesReservedDescriptor = true
-    guard client.entrance == .socket else { return evict(client) }
+    guard client.listenerKind == .socket else { return evict(client) }
     guard !client.admission.isReserved else { return }
     counts.count(client, for: nil)
     admitAsReserved(client)
@@ -73,7 +73,7 @@ final class Admission: WorkerComponent {
 
   /// Admits a client over the limit, for operators' commands only.
   private func admitAsReserved(_ client: Client) {
-    if client.admission.isRestricted { counts.removeUnauthenticated(client.entrance) }
+    if client.admission.isRestricted { counts.removeUnauthenticated(client.listenerKind) }
     client.admission.isReserved = true
     client.admission.isRestricted = true
     client.scanner = RequestScanner(limits: Client.restrictedLimits)
@@ -81,21 +81,21 @@ final class Admission: WorkerComponent {
     if counts.reserved.count > ConnectionCounts.reservedMax { evictOldestReserved() }
   }
 
-  private func isOverfull(_ entrance: Entrance) -> Bool {
-    entrance != .inside
+  private func isOverfull(_ listenerKind: ListenerKind) -> Bool {
+    listenerKind != .inside
       && counts.isOverfull(
-        entrance, of: configuration.clientsMax, isShared: configuration.guarded.contains(.tcp))
+        listenerKind, of: configuration.clientsMax, isShared: configuration.guarded.contains(.tcp))
   }
 
   private func isOverLimit(_ client: Client) -> Bool {
-    client.admission.usesReservedDescriptor || isOverfull(client.entrance)
+    client.admission.usesReservedDescriptor || isOverfull(client.listenerKind)
       || client.admission.rule.map(counts.isFull) ?? false
   }
 
   /// Evicts unauthenticated clients until there is room. Returns false if there are too few.
   private func makeRoom(for client: Client) -> Bool {
-    let candidates: [Entrance] = client.entrance == .tcp ? [.tcp] : [.tcp, .socket]
-    while isOverfull(client.entrance) {
+    let candidates: [ListenerKind] = client.listenerKind == .tcp ? [.tcp] : [.tcp, .socket]
+    while isOverfull(client.listenerKind) {
       guard candidates.contains(where: { evictOldestUnauthenticated($0, but: client.id) }) else {
         return false
       }
@@ -103,8 +103,10 @@ final class Admission: WorkerComponent {
     return true
   }
 
-  private func evictOldestUnauthenticated(_ entrance: Entrance, but newcomer: ClientID) -> Bool {
-    while let oldest = counts.takeOldestUnauthenticated(entrance, but: newcomer) {
+  private func evictOldestUnauthenticated(_ listenerKind: ListenerKind, but newcomer: ClientID)
+    -> Bool
+  {
+    while let oldest = counts.takeOldestUnauthenticated(listenerKind, but: newcomer) {
       guard let client = stillUnauthenticated(oldest), !access.isOpenToOperators(client, .console)
       else { continue }
       evict(client)
@@ -144,20 +146,20 @@ final class Admission: WorkerComponent {
 
   /// Closes clients that have been unauthenticated or reserved for too long.
   func closeExpired() {
-    for entrance in Entrance.allCases {
-      while let oldest = counts.unauthenticated[entrance]?.first {
+    for listenerKind in ListenerKind.allCases {
+      while let oldest = counts.unauthenticated[listenerKind]?.first {
         guard let client = stillUnauthenticated(oldest) else {
-          _ = counts.takeOldestUnauthenticated(entrance)
+          _ = counts.takeOldestUnauthenticated(listenerKind)
           continue
         }
         guard now - client.admission.restrictedMilliseconds > Self.restrictedMilliseconds else {
           break
         }
-        _ = counts.takeOldestUnauthenticated(entrance)
+        _ = counts.takeOldestUnauthenticated(listenerKind)
         // The client has sent a password that has not been checked yet.
         if client.block == .password {
           client.admission.restrictedMilliseconds = now
-          counts.removeUnauthenticated(entrance)
+          counts.removeUnauthenticated(listenerKind)
           counts.addUnauthenticated(client)
           continue
         }
@@ -212,7 +214,7 @@ final class Admission: WorkerComponent {
     guard isOverLimit(client) else {
       client.admission.isReserved = false
       counts.count(client, for: client.admission.rule)
-      client.admission.isRestricted = configuration.guarded.contains(client.entrance)
+      client.admission.isRestricted = configuration.guarded.contains(client.listenerKind)
       client.admission.restrictedMilliseconds = now
       if client.admission.isRestricted {
         counts.addUnauthenticated(client)
@@ -229,7 +231,7 @@ final class Admission: WorkerComponent {
 
   func markAuthenticated(_ client: Client) {
     guard client.admission.isRestricted, !client.admission.isReserved else { return }
-    counts.removeUnauthenticated(client.entrance)
+    counts.removeUnauthenticated(client.listenerKind)
     client.admission.isRestricted = false
     client.scanner = RequestScanner(limits: configuration.requestLimits)
   }
@@ -237,7 +239,7 @@ final class Admission: WorkerComponent {
   /// Restricts a client until it authenticates again. The timeout of a client that is already
   /// restricted is not extended.
   func requirePassword(_ client: Client) {
-    guard !client.admission.isRestricted, configuration.guarded.contains(client.entrance) else {
+    guard !client.admission.isRestricted, configuration.guarded.contains(client.listenerKind) else {
       return
     }
     client.admission.isRestricted = true

@@ -20,7 +20,7 @@ final class Authenticator: WorkerComponent {
       context.reply(client) { $0.writeError("ERR syntax error") }
       return .done
     }
-    if arguments.count == 2, !configuration.guarded.contains(client.entrance) {
+    if arguments.count == 2, !configuration.guarded.contains(client.listenerKind) {
       context.reply(client) { $0.writeError(ErrorReply.noPasswordIsSet) }
       return .done
     }
@@ -133,7 +133,7 @@ final class Authenticator: WorkerComponent {
   private func mayCheckPassword(
     _ client: Client, _ arguments: RequestArguments, user position: Int?
   ) -> Bool {
-    guard configuration.guarded.contains(client.entrance),
+    guard configuration.guarded.contains(client.listenerKind),
       let password = arguments.argument((position ?? 0) + 1)
     else { return true }
     let digest = passwordDigest(client, password)
@@ -154,12 +154,12 @@ final class Authenticator: WorkerComponent {
     _ client: Client, user: UnsafeRawBufferPointer?, password: UnsafeRawBufferPointer
   ) -> Bool {
     guard user?.isExactly("default") != false else { return false }
-    guard configuration.guarded.contains(client.entrance) else { return true }
+    guard configuration.guarded.contains(client.listenerKind) else { return true }
     let digest = passwordDigest(client, password)
     let isKnown =
       context.host.withGuessLimit { $0.verdict(guessSource(client), digest, now: now) } == .wrong
     // An empty password means that none is set, and never matches.
-    let secret = Array(configuration.password(client.entrance).utf8)
+    let secret = Array(configuration.password(client.listenerKind).utf8)
     if !isKnown, !secret.isEmpty, isEqualInConstantTime(Array(password), secret) { return true }
     if !isKnown {
       _ = context.host.withGuessLimit { limit in
@@ -172,15 +172,15 @@ final class Authenticator: WorkerComponent {
 
   /// Delays the error if the listener has a password that could be guessed.
   private func refusePassword(_ client: Client) -> Disposition {
-    guard configuration.guarded.contains(client.entrance) else {
+    guard configuration.guarded.contains(client.listenerKind) else {
       context.reply(client) { $0.writeError(ErrorReply.wrongPassword) }
       return .done
     }
     client.wrongPasswordCount += 1
     let total = context.meter.refusedPassword()
     context.note(
-      .passwordRefused(entrance: client.entrance, pid: client.peer?.pid ?? 0, total: total),
-      about: "passwords at \(client.entrance)")
+      .passwordRefused(listenerKind: client.listenerKind, pid: client.peer?.pid ?? 0, total: total),
+      about: "passwords at \(client.listenerKind)")
     let penalty = min(
       Self.penaltyMillisecondsMax,
       Self.penaltyMilliseconds << Int64(min(client.wrongPasswordCount - 1, 10)))
@@ -201,8 +201,8 @@ final class Authenticator: WorkerComponent {
   /// Recognizes a wrong password without storing it. The hash changes with the listener's password.
   private func passwordDigest(_ client: Client, _ password: UnsafeRawBufferPointer) -> Int {
     var hasher = Hasher()
-    hasher.combine(client.entrance)
-    hasher.combine(configuration.password(client.entrance))
+    hasher.combine(client.listenerKind)
+    hasher.combine(configuration.password(client.listenerKind))
     hasher.combine(bytes: password)
     return hasher.finalize()
   }

@@ -85,7 +85,7 @@ package final class Client {
   /// The value of `CLIENT ID`, unique across the host's workers.
   let number: Int64
   let peer: Peer?
-  let entrance: Entrance
+  let listenerKind: ListenerKind
   let connectedMilliseconds: Int64
   /// The worker keeps its upstreams for as long as it has clients. Only ``ClusterCommands`` changes
   /// this, between two commands.
@@ -186,16 +186,16 @@ package final class Client {
     bulkBytesMax: 16_384, elementsMax: 10, frameBytesMax: 10 * 16_384 + 1024)
 
   init(
-    id: ClientID, number: Int64, peer: Peer?, entrance: Entrance, origin: Origin,
+    id: ClientID, number: Int64, peer: Peer?, listenerKind: ListenerKind, origin: Origin,
     upstream: Upstream, configuration: ProxyConfiguration, nowMilliseconds: Int64
   ) {
     self.id = id
     self.number = number
     self.peer = peer
-    self.entrance = entrance
+    self.listenerKind = listenerKind
     self.origin = origin
     self.upstream = upstream
-    admission = Admission.Status(entrance, configuration, at: nowMilliseconds)
+    admission = Admission.Status(listenerKind, configuration, at: nowMilliseconds)
     connectedMilliseconds = nowMilliseconds
     activeMilliseconds = nowMilliseconds
     scanner = RequestScanner(

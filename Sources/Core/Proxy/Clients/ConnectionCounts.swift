@@ -21,25 +21,25 @@ struct ConnectionCounts {
   private static let sharePart = 8
   private static let shareMin = 16
 
-  private var counts: [Entrance: Int] = [:]
+  private var counts: [ListenerKind: Int] = [:]
   private var processCounts: [UInt64: Int] = [:]
   private var ruleCounts: [String: Int] = [:]
   /// Clients that were evicted and have not disconnected yet.
   private var leaving: Set<ClientID> = []
   /// Oldest first. An entry may outlive its client's authentication or connection.
-  private(set) var unauthenticated: [Entrance: Deque<Unauthenticated>] = [:]
-  private var unauthenticatedCounts: [Entrance: Int] = [:]
+  private(set) var unauthenticated: [ListenerKind: Deque<Unauthenticated>] = [:]
+  private var unauthenticatedCounts: [ListenerKind: Int] = [:]
   /// Clients over the limit, oldest first.
   private(set) var reserved: [ClientID] = []
 
   mutating func connected(_ client: Client) {
     // The daemon's internal clients do not count.
-    if client.entrance != .inside { counts[client.entrance, default: 0] += 1 }
+    if client.listenerKind != .inside { counts[client.listenerKind, default: 0] += 1 }
     if let process = client.peer?.processKey { processCounts[process, default: 0] += 1 }
   }
 
   mutating func gone(_ client: Client) {
-    if client.entrance != .inside { counts[client.entrance, default: 0] -= 1 }
+    if client.listenerKind != .inside { counts[client.listenerKind, default: 0] -= 1 }
     if let process = client.peer?.processKey {
       processCounts[process, default: 1] -= 1
       if processCounts[process] == 0 { processCounts[process] = nil }
@@ -48,7 +48,7 @@ struct ConnectionCounts {
     leaving.remove(client.id)
     reserved.removeAll { $0 == client.id }
     if client.admission.isRestricted, !client.admission.isReserved {
-      removeUnauthenticated(client.entrance)
+      removeUnauthenticated(client.listenerKind)
     }
   }
 
@@ -73,25 +73,29 @@ struct ConnectionCounts {
   // MARK: Unauthenticated clients
 
   mutating func addUnauthenticated(_ client: Client) {
-    unauthenticatedCounts[client.entrance, default: 0] += 1
-    unauthenticated[client.entrance, default: []].append(
+    unauthenticatedCounts[client.listenerKind, default: 0] += 1
+    unauthenticated[client.listenerKind, default: []].append(
       Unauthenticated(id: client.id, sinceMilliseconds: client.admission.restrictedMilliseconds))
   }
 
-  mutating func removeUnauthenticated(_ entrance: Entrance) {
-    unauthenticatedCounts[entrance, default: 0] -= 1
+  mutating func removeUnauthenticated(_ listenerKind: ListenerKind) {
+    unauthenticatedCounts[listenerKind, default: 0] -= 1
   }
 
   /// Returns nil if the listener has no unauthenticated client, or if the oldest is `newcomer`.
-  mutating func takeOldestUnauthenticated(_ entrance: Entrance, but newcomer: ClientID? = nil)
+  mutating func takeOldestUnauthenticated(
+    _ listenerKind: ListenerKind, but newcomer: ClientID? = nil
+  )
     -> Unauthenticated?
   {
-    guard newcomer == nil || unauthenticated[entrance]?.first?.id != newcomer else { return nil }
-    return unauthenticated[entrance]?.popFirst()
+    guard newcomer == nil || unauthenticated[listenerKind]?.first?.id != newcomer else {
+      return nil
+    }
+    return unauthenticated[listenerKind]?.popFirst()
   }
 
-  func hasTooManyUnauthenticated(_ entrance: Entrance, of limit: Int) -> Bool {
-    unauthenticatedCounts[entrance, default: 0]
+  func hasTooManyUnauthenticated(_ listenerKind: ListenerKind, of limit: Int) -> Bool {
+    unauthenticatedCounts[listenerKind, default: 0]
       > max(Self.unauthenticatedMin, limit / Self.unauthenticatedPart)
   }
 
@@ -100,11 +104,11 @@ struct ConnectionCounts {
   /// Whether a listener has more clients than it may have.
   ///
   /// - Parameter isShared: Whether the other listener's guaranteed share must be kept free.
-  func isOverfull(_ entrance: Entrance, of limit: Int, isShared: Bool) -> Bool {
+  func isOverfull(_ listenerKind: ListenerKind, of limit: Int, isShared: Bool) -> Bool {
     let total = counts.values.reduce(0, +) - leaving.count - reserved.count
     guard total <= limit else { return true }
     guard isShared else { return false }
-    let others = counts.reduce(0) { $0 + ($1.key == entrance ? 0 : $1.value) }
+    let others = counts.reduce(0) { $0 + ($1.key == listenerKind ? 0 : $1.value) }
     return total - others > limit - max(0, limit / Self.guaranteedPart - others)
   }
 

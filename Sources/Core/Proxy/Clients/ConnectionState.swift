@@ -5,7 +5,7 @@ import Sessions
 extension Client {
   /// Whether the new process could serve the client exactly as this one does.
   func mayBeHandedOver(_ configuration: ProxyConfiguration) -> Bool {
-    entrance == .socket && !configuration.guarded.contains(.socket) && !admission.isReserved
+    listenerKind == .socket && !configuration.guarded.contains(.socket) && !admission.isReserved
       && !isClosed
       && !hasInputEnded && !isInputEnding && !isWatcher && replyMode == .on
       && !hasOwnDurability && pinned.isUntouched && deferred.mayHaveRunBefore <= order.issued

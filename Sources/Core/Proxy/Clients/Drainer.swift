@@ -19,7 +19,7 @@ struct Drainer: WorkerComponent {
   /// locks. Everything else is completed.
   func endWhatCannotFinish() {
     // No app waits for the daemon's own requests.
-    for client in clients.all where client.entrance == .inside && !client.isInternal {
+    for client in clients.all where client.listenerKind == .inside && !client.isInternal {
       context.expireDeadlines(of: client)
     }
     for upstream in router.upstreams {
@@ -100,7 +100,7 @@ struct Drainer: WorkerComponent {
         || context.drain.elapsedMilliseconds(at: now) >= Self.transactionGraceMilliseconds
     else { return }
     if client.order.isSettled, !isLate {
-      context.outbox.append(.takeLeave(client.id))
+      context.outbox.append(.finishDraining(client.id))
     } else {
       client.isInputEnding = true
       context.outbox.append(.endInput(client.id))

@@ -125,7 +125,7 @@ extension ClusterRouter {
     guard let home = router.upstreams.first(where: \.isUsable) else { return }
     for upstream in router.upstreams where !upstream.view.isServing {
       // A silent master closes no connection, and no failover is going to replace this one.
-      if upstream.view.isHopeless {
+      if upstream.view.isFailoverImpossible {
         for link in upstream.pool.all {
           guard case .dedicated(let id) = link.purpose, let client = clients[id],
             client.pinned.stream != .none

@@ -25,7 +25,7 @@ extension ClusterRouter {
     let upstream = upstream(key.destination.shard)
     let inner = context.clients.insert {
       Client(
-        id: $0, number: client.number, peer: client.peer, entrance: .inside, origin: origin,
+        id: $0, number: client.number, peer: client.peer, listenerKind: .inside, origin: origin,
         upstream: upstream, configuration: configuration, nowMilliseconds: now)
     }
     inner.hasOwnDurability = true

@@ -171,7 +171,9 @@ extension ClusterRouter {
         || !blocked.contains(part.target) && chosen[part.target] ?? destination == destination
       // A command that a failover has delayed still follows a few redirects after its deadline.
       let isLate = now >= part.request.deadlineMilliseconds
-      if destination == nil, let owner, case .hopeless(let why) = upstream(owner.shard).view.state {
+      if destination == nil, let owner,
+        case .failoverImpossible(let why) = upstream(owner.shard).view.state
+      {
         giveUp(part, because: why, of: client, state)
       } else if isLate, destination == nil || part.attempts > Self.immediateAttemptsMax {
         giveUp(part, because: reason, of: client, state)

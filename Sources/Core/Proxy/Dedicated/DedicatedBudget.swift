@@ -52,7 +52,7 @@ struct DedicatedUsage {
 
 extension ProxyConfiguration {
   package func limit(of budget: DedicatedBudget) -> Int {
-    budget == .short ? leasesMax : blockingMax
+    budget == .short ? dedicatedMax : blockingMax
   }
 
   func budget(for reason: PinReason) -> DedicatedBudget {

@@ -115,7 +115,7 @@ extension DedicatedCommands {
       isWatched && upstream.view.isProvisional
       ? RecoveryEvidence(finding: nil)
       : upstream.stamps.evidence(of: attempt, transaction: commands.all, client)
-    if evidence.finding == nil, upstream.view.isHopeless || context.hasTimedOut(client) {
+    if evidence.finding == nil, upstream.view.isFailoverImpossible || context.hasTimedOut(client) {
       evidence.finding = .unknown
     }
     // The app's own retry could be redirected to a shard that has imported the first attempt.

@@ -62,7 +62,7 @@ extension SessionRunner {
     if let client = backlog.ownClients[work].flatMap({ clients[$0] }) { return client }
     let client = context.clients.insert {
       Client(
-        id: $0, number: context.host.nextClientNumber(), peer: nil, entrance: .inside,
+        id: $0, number: context.host.nextClientNumber(), peer: nil, listenerKind: .inside,
         origin: work.origin, upstream: backgroundUpstream, configuration: configuration,
         nowMilliseconds: now)
     }

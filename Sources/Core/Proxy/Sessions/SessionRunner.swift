@@ -206,7 +206,8 @@ final class SessionRunner: WorkerComponent {
         endPause(client, position, run)
       case .master:
         guard let call = run.call else { continue }
-        guard now < context.deadline(of: client, position), !route(client).view.isHopeless else {
+        guard now < context.deadline(of: client, position), !route(client).view.isFailoverImpossible
+        else {
           if !client.isInternal || client.origin == .callLane { route(client).meter.noMaster() }
           let upstream = route(client)
           let reason =

@@ -31,7 +31,7 @@ package struct ConnectionProblem: Sendable, Equatable {
     case .runIDChanged: "they reach a different Redis process"
     case .loading: "Redis is loading its data"
     case .busy: "Redis is busy or has reached its max number of clients (maxclients)"
-    case .closed, .readOnly, .ready, .stoodStill, .wasQuiet, .replicasWanted, .confirmationWanted:
+    case .closed, .readOnly, .ready, .stalled, .wasQuiet, .replicasWanted, .confirmationWanted:
       "the server closed the connection during the handshake; check its max number of clients"
     }
   }

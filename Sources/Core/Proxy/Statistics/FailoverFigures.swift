@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The effects of one failover on a worker's requests.
-package struct FailoverFigures: Sendable, Equatable {
+package struct FailoverStatistics: Sendable, Equatable {
   /// The maximum number of individual waits that are kept.
   static let waitsMax = 20_000
 
@@ -57,7 +57,7 @@ package struct FailoverFigures: Sendable, Equatable {
   mutating func add(_ writes: ProvisionalWrites) { possiblyLost.add(writes) }
 
   /// What was added since `earlier`, without ``possiblyLost``.
-  func without(_ earlier: FailoverFigures) -> FailoverFigures {
+  func without(_ earlier: FailoverStatistics) -> FailoverStatistics {
     var later = self
     later.waits.removeFirst(min(earlier.waits.count, waits.count))
     later.waited -= earlier.waited
@@ -84,7 +84,7 @@ package struct FailoverFigures: Sendable, Equatable {
   }
 
   /// Adds another worker's statistics.
-  package static func += (left: inout FailoverFigures, right: FailoverFigures) {
+  package static func += (left: inout FailoverStatistics, right: FailoverStatistics) {
     left.waits += right.waits.prefix(Self.waitsMax - left.waits.count)
     left.waited += right.waited
     left.longestMilliseconds = max(left.longestMilliseconds, right.longestMilliseconds)

@@ -12,7 +12,7 @@ package struct FailoverReport: Sendable, Equatable {
   /// What the control plane saw.
   package var timeline: FailoverTimeline
   /// The effects on the requests of all workers.
-  package var figures: FailoverFigures
+  package var figures: FailoverStatistics
   /// The result of the check that `needsDataCheck` asks for.
   package var finding: ConfirmedWrites.Finding?
 
@@ -30,7 +30,7 @@ package struct FailoverReport: Sendable, Equatable {
   package var steps: [(name: String, milliseconds: Int64)] {
     let times: [(String, Int64?)] = [
       ("odown", timeline.objectivelyDownMilliseconds),
-      ("hastened", timeline.hastenedMilliseconds), ("fenced", timeline.fencedMilliseconds),
+      ("hastened", timeline.fastFailoverMilliseconds), ("fenced", timeline.fencedMilliseconds),
       ("selected", timeline.selectedMilliseconds),
       ("promotion-seen", timeline.promotionSeenMilliseconds),
       ("cut-over", timeline.cutOverMilliseconds), ("doubted", timeline.doubtedMilliseconds),
@@ -201,7 +201,7 @@ package struct FailoverReports: Sendable {
   /// The reports from before the last restart, oldest first.
   private var earlier: [RESPValue] = []
   private let lastEarlierNumber: UInt64
-  private var figures: [UInt64: [Int: FailoverFigures]] = [:]
+  private var figures: [UInt64: [Int: FailoverStatistics]] = [:]
   /// Below this number, a missing report was dropped and is not still to come.
   private var firstAwaitedNumber: UInt64 = 0
   /// The totals of the reports that are no longer kept.
@@ -301,7 +301,7 @@ package struct FailoverReports: Sendable {
   ///
   /// - Returns: Whether that failover is over, or nil if nothing was recorded.
   package mutating func record(
-    _ new: FailoverFigures, worker: Int, failover number: UInt64, nowMilliseconds now: Int64
+    _ new: FailoverStatistics, worker: Int, failover number: UInt64, nowMilliseconds now: Int64
   ) -> Bool? {
     guard number >= all.first?.timeline.number ?? 0 else { return nil }
     let index = all.lastIndex { $0.timeline.number == number }
@@ -324,7 +324,7 @@ package struct FailoverReports: Sendable {
     if report.isLossy { forgotten.lossy += 1 }
   }
 
-  private func sum(_ number: UInt64) -> FailoverFigures {
-    (figures[number] ?? [:]).values.reduce(into: FailoverFigures()) { $0 += $1 }
+  private func sum(_ number: UInt64) -> FailoverStatistics {
+    (figures[number] ?? [:]).values.reduce(into: FailoverStatistics()) { $0 += $1 }
   }
 }

@@ -145,7 +145,7 @@ struct Inspector: WorkerComponent {
     let subscriptions = client.pinned.subscriptions
     // The kernel identifies the process behind a Unix socket. The worker does not know TCP
     // addresses.
-    let address = client.entrance == .tcp ? "?:0" : "unix:\(client.peer?.pid ?? 0)"
+    let address = client.listenerKind == .tcp ? "?:0" : "unix:\(client.peer?.pid ?? 0)"
     return "id=\(client.number) addr=\(address) name="
       + "\(String(decoding: client.name, as: UTF8.self)) age=\(age / 1000) idle=\(idle / 1000) "
       + "flags=\(flags(client)) db=\(client.database) sub=\(subscriptions.channelCount) "
@@ -159,7 +159,7 @@ struct Inspector: WorkerComponent {
   private func flags(_ client: Client) -> String {
     let letters =
       (client.pinned.subscriptions.isEmpty ? "" : "P") + (client.pinned.isOpen ? "x" : "")
-      + (client.pinned.blocking == nil ? "" : "b") + (client.entrance == .socket ? "U" : "")
+      + (client.pinned.blocking == nil ? "" : "b") + (client.listenerKind == .socket ? "U" : "")
     return letters.isEmpty ? "N" : letters
   }
 }

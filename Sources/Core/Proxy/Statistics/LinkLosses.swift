@@ -47,7 +47,7 @@ package struct LinkLosses: Sendable, Equatable {
     case .authenticationFailed: .credentials
     case .tlsFailed: .tls
     // These events end no connection.
-    case .ready, .stoodStill, .wasQuiet, .replicasWanted, .confirmationWanted: nil
+    case .ready, .stalled, .wasQuiet, .replicasWanted, .confirmationWanted: nil
     }
   }
 

@@ -14,15 +14,15 @@ struct UpstreamMeter {
   /// When the master last became unusable.
   private var masterLostMicroseconds: Int64 = .min
   /// The effects on requests of the current or last failover.
-  private(set) var failover = FailoverFigures() {
+  private(set) var failover = FailoverStatistics() {
     didSet { unquietMilliseconds = nowMicroseconds / 1000 }
   }
   /// Each request's index in the waits of ``failover``, which bound its size.
   private var waitIndexes: [Request: Int] = [:]
-  /// ``FailoverFigures/total`` when ``news()`` last gave the statistics.
+  /// ``FailoverStatistics/total`` when ``news()`` last gave the statistics.
   private var reportedTotal = 0
   /// ``failover`` as of the last quiet period. Later events may belong to the next failover.
-  private var quiet = FailoverFigures()
+  private var quiet = FailoverStatistics()
   /// When an event was last counted or still pending.
   private var unquietMilliseconds: Int64 = 0
   /// Whether the failover is over, except for requests that still wait.
@@ -206,7 +206,7 @@ struct UpstreamMeter {
   mutating func noteUnrest() { endedMilliseconds = nil }
 
   /// The statistics of the failover in flight, if they have changed since the last call.
-  mutating func news() -> FailoverFigures? {
+  mutating func news() -> FailoverStatistics? {
     guard failover.total != reportedTotal else { return nil }
     reportedTotal = failover.total
     return failover
@@ -214,7 +214,7 @@ struct UpstreamMeter {
 
   /// Begins a failover with what was counted since ``quiet`` was set. Returns the last failover's
   /// statistics without that, if they have changed.
-  mutating func beginFailover(nowMilliseconds now: Int64) -> FailoverFigures? {
+  mutating func beginFailover(nowMilliseconds now: Int64) -> FailoverStatistics? {
     let all = failover
     failover = quiet
     failover.possiblyLost = all.possiblyLost
@@ -222,7 +222,7 @@ struct UpstreamMeter {
     failover = all.without(quiet)
     let removed = quiet.waits.count
     waitIndexes = waitIndexes.compactMapValues { $0 >= removed ? $0 - removed : nil }
-    quiet = FailoverFigures()
+    quiet = FailoverStatistics()
     unquietMilliseconds = now
     isEnding = false
     endedMilliseconds = nil

@@ -15,5 +15,5 @@ extension WorkerContext {
 
 extension Client {
   /// Whether it is an app's open connection, rather than one of the daemon's own clients.
-  var isApp: Bool { !isInternal && entrance != .inside }
+  var isApp: Bool { !isInternal && listenerKind != .inside }
 }

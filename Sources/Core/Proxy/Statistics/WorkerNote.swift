@@ -12,7 +12,7 @@ package enum WorkerNote: Sendable, Equatable {
   case clientSlowed(limit: String, pid: Int32)
   /// A client has sent a wrong password. Logged at most once in ten seconds per listener. `total`
   /// counts all wrong passwords in this worker.
-  case passwordRefused(entrance: Entrance, pid: Int32, total: UInt64)
+  case passwordRefused(listenerKind: ListenerKind, pid: Int32, total: UInt64)
   /// Redis has begun to reject commands with this error, because of a server fault.
   case masterRefuses(String)
   /// Redis has refused nothing for a minute, after ``masterRefuses(_:)``.

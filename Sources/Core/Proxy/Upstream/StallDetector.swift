@@ -66,6 +66,6 @@ struct StallDetector {
   mutating func report(isRepeated: Bool, at now: Int64) -> LinkEvent? {
     guard case .awaitingView(let since, let isCertain, _) = state else { return nil }
     state = .awaitingView(since: since, isCertain: isCertain, reported: now)
-    return isCertain ? .stoodStill(isRepeated: isRepeated) : .wasQuiet
+    return isCertain ? .stalled(isRepeated: isRepeated) : .wasQuiet
   }
 }

@@ -58,7 +58,7 @@ extension Upstream {
   func makeSpares() {
     guard view.isServing else { return }
     lacksDescriptors =
-      pool.dedicated[.blocking] >= configuration.leasesMax && context.host.lacksDescriptors()
+      pool.dedicated[.blocking] >= configuration.dedicatedMax && context.host.lacksDescriptors()
     let needed = neededSpareCount
     let size = context.drain.isActive ? 0 : pool.poolSize(of: sparesMax, at: now)
     while pool.spareCount < needed || pool.spareCount + pool.dedicated.total < size, mayAddSpare {
@@ -68,8 +68,8 @@ extension Upstream {
 
   /// At most one budget's worth of spares connects at a time, which the reserved descriptors cover.
   private var mayAddSpare: Bool {
-    pool.spareCount < configuration.leasesMax
-      && pool.spareCount + pool.dedicated.total < configuration.leasesMax
+    pool.spareCount < configuration.dedicatedMax
+      && pool.spareCount + pool.dedicated.total < configuration.dedicatedMax
         + configuration.blockingMax
   }
 

@@ -34,7 +34,7 @@ extension Upstream {
       return context.reject(client, .database, text)
     }
     switch view.state {
-    case .hopeless(let reason): return context.rejectNoMaster(client, reason)
+    case .failoverImpossible(let reason): return context.rejectNoMaster(client, reason)
     case .serving, .waiting:
       guard !context.hasTimedOut(client) else { return context.rejectNoMaster(client, waitReason) }
       client.awaitedGroup = group
@@ -165,14 +165,14 @@ extension Upstream {
   }
 
   /// Whether the daemon has just started and expects its first master.
-  var isFirstMasterAwaited: Bool { !hasServed && !view.isHopeless }
+  var isFirstMasterAwaited: Bool { !hasServed && !view.isFailoverImpossible }
 
   var waitReason: String {
     switch view.state {
     case .waiting(let reason) where context.drain.isActive,
-      .hopeless(let reason) where context.drain.isActive:
+      .failoverImpossible(let reason) where context.drain.isActive:
       "holdfastd is shutting down and has no verified master: \(reason)"
-    case .waiting(let reason), .hopeless(let reason):
+    case .waiting(let reason), .failoverImpossible(let reason):
       "no verified master within \(configuration.waitMilliseconds) ms: \(reason)"
     case .serving:
       "no connection to the master within \(configuration.waitMilliseconds) ms"

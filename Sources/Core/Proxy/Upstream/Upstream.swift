@@ -161,7 +161,7 @@ final class Upstream: WorkerComponent {
     case .serving:
       makeLinks()
       resumeRequests()
-    case .hopeless:
+    case .failoverImpossible:
       failWaiters()
       delegate?.availabilityChanged()
     case .waiting: break

@@ -19,7 +19,7 @@ package enum Action: Equatable, Sendable {
   case endInput(ClientID)
   /// Shut down the output of an idle client, and close its connection a moment later. Do nothing if
   /// it has just sent something; the worker asks again.
-  case takeLeave(ClientID)
+  case finishDraining(ClientID)
   /// Pass a client's connection to the new process, with the state from
   /// ``Worker/handOver(_:hasUnreadInput:)``. Do nothing while it has unread replies; the worker
   /// asks again.
@@ -65,5 +65,5 @@ package enum Action: Equatable, Sendable {
   /// Log an event of a session command. `leftOut` counts the events suppressed since the last one.
   case sessionNote(SessionNote, leftOut: Int)
   /// Report what the failover of this number has done to requests so far.
-  case figures(UInt64, FailoverFigures)
+  case figures(UInt64, FailoverStatistics)
 }

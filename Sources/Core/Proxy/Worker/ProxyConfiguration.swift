@@ -26,7 +26,7 @@ package struct ProxyConfiguration: Sendable {
   /// Spare connections kept warm for pinned use.
   package var sparesMax = 4
   /// The maximum number of dedicated connections.
-  package var leasesMax = 64
+  package var dedicatedMax = 64
   /// A separate maximum for blocking commands and subscriptions; 0 counts them with the others.
   package var blockingMax = 0
   /// The name of this host's connections in Redis' `CLIENT LIST`, without spaces.
@@ -112,10 +112,10 @@ package struct ProxyConfiguration: Sendable {
   /// How many unconfirmed revocations are enforced. Beyond this limit the oldest are dropped.
   package var pendingRevocationsMax = 10_000
   /// The listeners that require a password.
-  package var guarded: Set<Entrance> = []
+  package var guarded: Set<ListenerKind> = []
   /// Returns a listener's password. It is called for each check, so that a change applies
   /// immediately.
-  package var password: @Sendable (Entrance) -> String = { _ in "" }
+  package var password: @Sendable (ListenerKind) -> String = { _ in "" }
   /// Whether apps may set `notify-keyspace-events`, which each new master is then told.
   package var areKeyspaceEventsOpen = false
   /// The command rewrites, if any.

@@ -23,7 +23,7 @@ extension Worker {
     }
     let haveMastersChanged = !before.elementsEqual(view.shards) {
       $0.generation == $1.generation && $0.isServing == $1.isServing
-        && $0.isHopeless == $1.isHopeless
+        && $0.isFailoverImpossible == $1.isFailoverImpossible
     }
     if haveSlotsMoved { sessions.restartScans() }
     if haveSlotsMoved || haveMastersChanged {

@@ -6,17 +6,19 @@ import Sessions
 // The entry points through which the I/O layer reports events.
 extension Worker {
   /// A client has connected. If there are too many, one client gets an error and is closed.
-  package func clientConnected(peer: Peer?, entrance: Entrance = .socket, nowMilliseconds: Int64)
+  package func clientConnected(
+    peer: Peer?, listenerKind: ListenerKind = .socket, nowMilliseconds: Int64
+  )
     -> ClientID
   {
     context.now = nowMilliseconds
     let client = context.clients.insert {
       Client(
-        id: $0, number: context.host.nextClientNumber(), peer: peer, entrance: entrance,
+        id: $0, number: context.host.nextClientNumber(), peer: peer, listenerKind: listenerKind,
         origin: .connection, upstream: router.upstream(for: peer), configuration: configuration,
         nowMilliseconds: nowMilliseconds)
     }
-    if entrance != .inside { context.meter.connected() }
+    if listenerKind != .inside { context.meter.connected() }
     route(client).setDurability(client, configuration.durability)
     admission.admitWithinLimits(client)
     if client.isClosed {

@@ -24,7 +24,7 @@ extension Worker {
 
   /// This thread was certainly stalled. Requests and replies to writes wait until the control plane
   /// has verified the master again.
-  package func stoodStill(nowMilliseconds: Int64) {
+  package func stalled(nowMilliseconds: Int64) {
     suspendTimeouts(until: nowMilliseconds)
     for upstream in router.upstreams {
       upstream.confirmStall(at: nowMilliseconds)

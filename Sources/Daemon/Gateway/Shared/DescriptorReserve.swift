@@ -23,7 +23,7 @@ struct DescriptorReserve: Sendable {
   init(_ configuration: GatewayConfiguration) {
     let proxy = configuration.proxy
     let links =
-      proxy.leasesMax + Self.groupCount * proxy.linksPerGroup
+      proxy.dedicatedMax + Self.groupCount * proxy.linksPerGroup
       + (proxy.cluster == nil ? 0 : Self.clusterCount)
     // TLS adds a socket pair to each connection.
     let perWorker = Self.adminCount + links * (configuration.tls == nil ? 1 : 3)

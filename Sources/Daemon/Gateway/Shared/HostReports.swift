@@ -58,7 +58,7 @@ final class HostReports: Sendable {
   }
 
   func record(
-    _ statistics: FailoverFigures, worker: Int, failover number: UInt64, nowMilliseconds: Int64
+    _ statistics: FailoverStatistics, worker: Int, failover number: UInt64, nowMilliseconds: Int64
   ) {
     state.withLockedValue { state in
       guard

@@ -35,9 +35,9 @@ final class Placement: Sendable {
 
   /// Passes a client's connection to worker `index`.
   func hand(
-    _ descriptor: CInt, _ entrance: Entrance, _ state: ConnectionState? = nil, to index: Int
+    _ descriptor: CInt, _ listenerKind: ListenerKind, _ state: ConnectionState? = nil, to index: Int
   ) {
     let worker = workers.withLockedValue { $0[index] }
-    worker.eventLoop.execute { worker.value.serve(descriptor, entrance, state) }
+    worker.eventLoop.execute { worker.value.serve(descriptor, listenerKind, state) }
   }
 }

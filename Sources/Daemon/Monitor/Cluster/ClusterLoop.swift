@@ -60,7 +60,7 @@ struct ClusterLoop: ControlLoop {
     settings.rotationOffset = .random(in: 0 ... .max)
     settings.isFastFailoverEnabled = configuration.usesFastFailover
     settings.hostLoss = configuration.hostLoss
-    settings.whenImpossible = configuration.whenHopeless
+    settings.whenImpossible = configuration.whenImpossible
     settings.maintenanceSlot = HashSlot(key: MasterTracker.maintenanceKey.utf8).index
     tracker = ClusterTracker(configuration: settings)
     availability.update(tracker.overallView, nowMilliseconds: TopologyMonitor.nowMilliseconds)
@@ -95,7 +95,7 @@ struct ClusterLoop: ControlLoop {
   }
 
   mutating func stalled(_ tasks: inout DiscardingTaskGroup) {
-    let report = LinkReport(generation: 0, event: .stoodStill(isRepeated: false))
+    let report = LinkReport(generation: 0, event: .stalled(isRepeated: false))
     handle(.reported(.link(shard: 0, report)), &tasks)
   }
 

@@ -24,7 +24,9 @@ extension DeploymentFacts.Server {
   /// Keeps one entry per identity, preferring an address that answers and delivers events.
   /// Entries without an identity are all kept.
   package static func distinct(_ entries: [(id: String?, server: Self)]) -> [Self] {
-    func rank(_ server: Self) -> Int { server.failure != nil ? 0 : server.isHeard == false ? 1 : 2 }
+    func rank(_ server: Self) -> Int {
+      server.failure != nil ? 0 : server.isSubscribed == false ? 1 : 2
+    }
     var kept: [(id: String?, server: Self)] = []
     for entry in entries {
       guard let id = entry.id, let index = kept.firstIndex(where: { $0.id == id }) else {

@@ -102,7 +102,7 @@ extension TopologyMonitor {
     let permissions = known.features.permissions(in: known.kind)
     let status = status
     // Our password must not reach another deployment's nodes, and its sentinels do not count.
-    let ownSentinels = status.sentinels.filter { !$0.isStranger }
+    let ownSentinels = status.sentinels.filter { !$0.isForeign }
     var addresses: [NodeAddress] = []
     // A node that sentinels report but that is not in use yet may explain an outage.
     let named = [status.view.address] + ownSentinels.map(\.master)
@@ -121,7 +121,7 @@ extension TopologyMonitor {
     }
     var facts = known
     facts.nodes = DeploymentFacts.Server.distinct(await askedNodes.map { ($0.info["run_id"], $0) })
-    facts.strangerSentinels = status.sentinels.filter(\.isStranger).map { .init($0.address) }
+    facts.foreignSentinels = status.sentinels.filter(\.isForeign).map { .init($0.address) }
     // Subscriptions are still being established right after startup.
     let isSettled =
       status.masterSinceMilliseconds.map {
@@ -129,7 +129,7 @@ extension TopologyMonitor {
       } ?? false
     var counted: [(id: String?, server: DeploymentFacts.Server)] = []
     for (sentinel, var server) in zip(ownSentinels, sentinels) {
-      if isSettled { server.isHeard = sentinel.isHeard }
+      if isSettled { server.isSubscribed = sentinel.isSubscribed }
       if sentinel.isForgotten, server.failure != nil {
         facts.forgottenSentinels.append(server)
       } else {

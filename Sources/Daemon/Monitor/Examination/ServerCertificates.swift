@@ -16,7 +16,7 @@ extension TopologyMonitor {
     if case .fixed(let address) = configuration.mode { nodes.append(address) }
     var servers: [NodeAddress: TLS] = [:]
     for case let node? in nodes { servers[node] = configuration.redisTLS }
-    for sentinel in status.sentinels where !sentinel.isStranger {
+    for sentinel in status.sentinels where !sentinel.isForeign {
       servers[sentinel.address] = configuration.sentinelTLS
     }
     return servers

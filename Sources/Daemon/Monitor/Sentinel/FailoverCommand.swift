@@ -25,7 +25,7 @@ struct FailoverCommand: Sendable {
       inbox.post(.failoverAccepted(by: sentinel, sentAt: sentAt))
     case .unnecessary: break
     case .rejected(let reason), .unanswered(let reason):
-      inbox.post(.note(.failoverNotHastened(master, reason: "\(sentinel): \(reason)")))
+      inbox.post(.note(.fastFailoverRefused(master, reason: "\(sentinel): \(reason)")))
     }
     await pause.finish(isFailoverAccepted: isAccepted)
   }

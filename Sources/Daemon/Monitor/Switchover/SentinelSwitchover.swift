@@ -44,7 +44,7 @@ extension TopologyMonitor {
     }
     let status = status
     guard let master = status.view.address else { throw FailoverRefusal("no master is known yet") }
-    let all = status.sentinels.filter { $0.isReachable && !$0.isStranger }.map(\.address)
+    let all = status.sentinels.filter { $0.isReachable && !$0.isForeign }.map(\.address)
     // A sentinel on a slow master's host would only delay the others.
     let remote = all.filter { $0.host != master.host }
     let areRemoteEnough = purpose == .automatic && 2 * remote.count > status.sentinelsKnown

@@ -10,7 +10,7 @@ extension ClusterStatus {
       switch overall.state {
       case .serving: "serving \(counted(owners.count, "shard"))"
       case .waiting(let reason): "waiting for a master (\(reason))"
-      case .hopeless(let reason): "no master (\(reason))"
+      case .failoverImpossible(let reason): "no master (\(reason))"
       }
     return "\(head), \(nodesReachable) of \(nodesKnown) cluster nodes reachable"
   }
@@ -38,7 +38,7 @@ extension ClusterStatus {
     return .fields([
       ("shard", .count(shard.index)), ("master", master),
       ("state", .text(shard.view.isServing ? "serving" : "waiting")),
-      ("failover-impossible", .boolean(shard.view.isHopeless)),
+      ("failover-impossible", .boolean(shard.view.isFailoverImpossible)),
       ("reason", .text(shard.reason ?? "")), ("state-ms", age),
       ("generation", .integer(Int64(clamping: shard.view.generation))),
       ("epoch", .integer(Int64(clamping: shard.epoch))), ("slots", .text(shard.slots.slotList)),

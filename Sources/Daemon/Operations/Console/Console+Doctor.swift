@@ -90,7 +90,7 @@ extension Console {
     let seconds = (TopologyMonitor.nowMilliseconds - since) / 1000
     switch status.view.state {
     case .serving: return nil
-    case .waiting(let reason), .hopeless(let reason):
+    case .waiting(let reason), .failoverImpossible(let reason):
       var outage = DeploymentFacts.Outage(reason: reason, seconds: seconds)
       outage.advice = status.outageAdvice
       return outage

@@ -31,7 +31,7 @@ extension DeploymentFacts {
     descriptorsNeeded = settings.gateway.proxy.clientsMax + reservedDescriptorCount
     dedicatedMax =
       settings.gateway.workerCount
-      * (settings.gateway.proxy.leasesMax + settings.gateway.proxy.blockingMax)
+      * (settings.gateway.proxy.dedicatedMax + settings.gateway.proxy.blockingMax)
     memoryBytesMax = HostLimits.memoryBytesMax
     memoryBytesNeeded = settings.memoryBytesNeeded
     requestBytesMax = settings.gateway.proxy.requestBytesMax

@@ -60,7 +60,7 @@ extension Snapshot {
       switch view.state {
       case .serving(let isProvisional): (isProvisional ? "provisional" : "serving", "")
       case .waiting(let reason): ("waiting", reason)
-      case .hopeless(let reason): ("no-master", reason)
+      case .failoverImpossible(let reason): ("no-master", reason)
       }
     let facts: [(String, RESPValue)] = [
       ("state", .text(state)), ("reason", .text(reason)),
@@ -131,7 +131,7 @@ extension Snapshot {
       ("master", sentinel.master.map { .text("\($0)") } ?? .null),
       ("epoch", sentinel.configEpoch.map { .integer(Int64($0)) } ?? .null),
       ("sees-it", sentinel.opinion.map { .text($0.rawValue) } ?? .null),
-      ("stranger", .boolean(sentinel.isStranger)),
+      ("stranger", .boolean(sentinel.isForeign)),
       ("failure", sentinel.failure.map { .text($0) } ?? .null),
     ])
   }

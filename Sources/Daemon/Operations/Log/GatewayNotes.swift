@@ -75,9 +75,9 @@ extension JournalEvent {
       self.init(
         .clientRefused, "a client (pid \(pid)) is being throttled by \(limit)",
         fields: [("HOLDFAST_LIMIT", limit), ("HOLDFAST_CLIENT_PID", "\(pid)")])
-    case .passwordRefused(let entrance, let pid, let total):
+    case .passwordRefused(let listenerKind, let pid, let total):
       let place =
-        switch entrance {
+        switch listenerKind {
         case .socket: "the socket (pid \(pid))"
         case .tcp: "tcp.address"
         case .inside: "the internal connection"

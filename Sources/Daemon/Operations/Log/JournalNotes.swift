@@ -18,10 +18,10 @@ extension JournalEvent {
     case .masterReachable: .masterReachable
     case .masterUnreachableFromHere: .masterUnreachable
     case .staleMasterRefused: .staleMasterRefused
-    case .hopeless: .masterLost
+    case .failoverImpossible: .masterLost
     case .failoverStarted: .failoverStarted
-    case .failoverHastened: .failoverHastened
-    case .failoverNotHastened: .failoverNotHastened
+    case .fastFailoverRequested: .failoverHastened
+    case .fastFailoverRefused: .failoverNotHastened
     case .failoverAborted: .failoverAborted
     case .subjectivelyDown: .masterSubjectivelyDown
     case .objectivelyDown: .masterObjectivelyDown
@@ -30,13 +30,13 @@ extension JournalEvent {
     case .sentinelBack: .sentinelBack
     case .quorumLost: .quorumLost
     case .quorumRestored: .quorumRestored
-    case .sentinelsDisagree, .strangerFound: .sentinelsDisagree
+    case .sentinelsDisagree, .foreignSentinelFound: .sentinelsDisagree
     case .sentinelSetChanged: .sentinelSetChanged
     case .tilt: .sentinelTilt
     case .replicaChanged, .formerMaster: .replicaChanged
     case .authenticationFailed: .authenticationFailed
     case .tlsFailed: .tlsFailed
-    case .stoodStill: .stoodStill
+    case .stalled: .stoodStill
     }
   }
 
@@ -53,14 +53,14 @@ extension JournalEvent {
     case .masterUnreachableFromHere(let node, _), .staleMasterRefused(let node, _),
       .replicaChanged(let node, _), .formerMaster(let node, _),
       .authenticationFailed(let node, _, _), .tlsFailed(let node, _, _),
-      .failoverNotHastened(let node, _):
+      .fastFailoverRefused(let node, _):
       [("HOLDFAST_NODE", "\(node)")]
     case .subjectivelyDown(let node, let sentinel), .objectivelyDown(let node, let sentinel),
-      .masterUp(let node, let sentinel), .failoverHastened(let node, let sentinel):
+      .masterUp(let node, let sentinel), .fastFailoverRequested(let node, let sentinel):
       [("HOLDFAST_NODE", "\(node)"), ("HOLDFAST_SENTINEL", "\(sentinel)")]
     case .failoverStarted(let sentinel), .failoverAborted(let sentinel, _),
       .sentinelLost(let sentinel, _), .sentinelBack(let sentinel), .tilt(let sentinel, _),
-      .masterNameUnknown(let sentinel), .strangerFound(let sentinel):
+      .masterNameUnknown(let sentinel), .foreignSentinelFound(let sentinel):
       [("HOLDFAST_SENTINEL", "\(sentinel)")]
     case .generationConfirmed(let generation, let epoch):
       [("HOLDFAST_GENERATION", "\(generation)"), ("HOLDFAST_EPOCH", "\(epoch)")]
@@ -77,7 +77,7 @@ extension JournalEvent {
       [("HOLDFAST_NODE", "\(node)"), ("HOLDFAST_GENERATION", "\(generation)")]
     case .fenceRaised(let number, _), .fenceLifted(let number, _):
       [("HOLDFAST_FENCE", "\(number)")]
-    case .hopeless, .stoodStill: []
+    case .failoverImpossible, .stalled: []
     }
   }
 }

@@ -382,7 +382,7 @@ extension Metric {
     .counter(
       "holdfast_failovers_hastened_total",
       "Fast failovers that this host requested."
-    ) { UInt64($0.monitor.failoversHastened) },
+    ) { UInt64($0.monitor.fastFailoverCount) },
     .counter(
       "holdfast_possibly_lost_writes_total",
       "Acknowledged writes that failovers may have lost."

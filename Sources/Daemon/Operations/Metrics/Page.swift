@@ -60,7 +60,7 @@ enum Page: String, CaseIterable {
     case .ready:
       switch snapshot.monitor.view.state {
       case .serving: return WebAnswer(200, "ready\n")
-      case .waiting(let reason), .hopeless(let reason):
+      case .waiting(let reason), .failoverImpossible(let reason):
         // Every host loses the same shard, so a load balancer would otherwise drop them all.
         let serving: Int = snapshot.monitor.cluster?.servingShardCount ?? 0
         if serving > 0, snapshot.counts.linksReady > 0 {

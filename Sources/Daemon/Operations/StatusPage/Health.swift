@@ -70,8 +70,8 @@ struct Health {
         master = "Reads and writes"
         details.append("\(reason.prefix(1).uppercased())\(reason.dropFirst()). \(advice)")
       }
-    case .waiting(let reason), .hopeless(let reason):
-      let isFailing = if case .hopeless = view.state { true } else { false }
+    case .waiting(let reason), .failoverImpossible(let reason):
+      let isFailing = if case .failoverImpossible = view.state { true } else { false }
       (headline, tone) = isFailing ? ("No master", .bad) : ("Waiting for a master", .warning)
       master = "Unavailable"
       let age = status.isNull("state-ms") ? "" : " for \(status.duration("state-ms"))"

@@ -45,7 +45,7 @@ extension Node {
     -> (Tone, String)
   {
     guard sentinel.isReachable else { return (.bad, "Unreachable") }
-    if sentinel.isStranger { return (.warning, "Other deployment") }
+    if sentinel.isForeign { return (.warning, "Other deployment") }
     switch sentinel.opinion {
     case nil: return (.warning, "Master unknown")
     case .leads?: return (.warning, "Leading a failover")

@@ -66,7 +66,7 @@ struct ShardList {
 
   private func condition(of shard: ClusterStatus.Shard) -> (tone: Tone, state: String) {
     guard shard.view.isServing else {
-      return (.bad, shard.view.isHopeless ? "No master" : "Unavailable")
+      return (.bad, shard.view.isFailoverImpossible ? "No master" : "Unavailable")
     }
     if failing.contains(shard.view.address?.description ?? "") { return (.bad, "Requests failing") }
     if !shard.slots.isEmpty, !shard.replicas.contains(where: { $0.isPromotable && $0.isLinked }) {

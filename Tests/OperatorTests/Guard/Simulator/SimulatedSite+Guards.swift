@@ -115,7 +115,7 @@ extension SimulatedSite {
   }
 
   /// Version 1.2 neither sends nor understands the other stages.
-  private func isHeard(_ node: Int, by listener: Int) -> Bool {
+  private func isSubscribed(_ node: Int, by listener: Int) -> Bool {
     nodes[node].isListening
       && (nodes[node].stage == .ready
         || [node, listener].allSatisfy { nodes[$0].guardian == .current })
@@ -127,7 +127,7 @@ extension SimulatedSite {
       peers[Self.address(other)] =
         switch reaches(node, other) ? nodes[other].phase : .off {
         case .loading, .running: .running(report(of: other))
-        case .waiting where isHeard(other, by: node):
+        case .waiting where isSubscribed(other, by: node):
           .waiting(Beacon(disk: disk(of: other), stage: nodes[other].stage))
         case .waiting, .off: .silent("\(other) is silent")
         }

@@ -137,7 +137,7 @@ struct FastFailover {
         input.failover == nil
       {
         explainedGeneration = generation.number
-        effects.log(.failoverNotHastened(generation.address, reason: reason))
+        effects.log(.fastFailoverRefused(generation.address, reason: reason))
       }
       return false
     }
@@ -183,7 +183,7 @@ struct FastFailover {
     guard detector.isLost else {
       lostSince = nil
       if input.failover == nil, let reason = detector.takeExplanation(now: now) {
-        effects.log(.failoverNotHastened(generation.address, reason: reason))
+        effects.log(.fastFailoverRefused(generation.address, reason: reason))
       }
       return false
     }
@@ -227,7 +227,7 @@ struct FastFailover {
       .failOver(
         at: sentinel.record.address, id: sentinel.id, from: name,
         interchangeableReplicas: areLevel ? replicas : []))
-    effects.log(.failoverHastened(generation.address, sentinel: sentinel.record.address))
+    effects.log(.fastFailoverRequested(generation.address, sentinel: sentinel.record.address))
   }
 
   /// All hosts ask the sentinel with the lowest MYID, because two leaders may promote two nodes. A

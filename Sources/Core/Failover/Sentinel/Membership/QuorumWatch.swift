@@ -9,7 +9,7 @@ struct QuorumWatch {
 
   mutating func update(_ input: TrackerInput, _ effects: inout Effects) {
     let (alive, needed) = (input.sentinels.aliveIDs.count, input.sentinels.neededCount(input.votes))
-    let delay = input.configuration.hopelessAfterMilliseconds
+    let delay = input.configuration.impossibleAfterMilliseconds
     guard update(isShort: alive < needed, delayMilliseconds: delay, now: input.now) else { return }
     effects.log(
       isShort

@@ -155,7 +155,7 @@ struct SentinelSet {
     let before = foreignIDs
     foreignIDs = Deployment.foreignIDs(among: records, master: input.generation?.address)
     for record in records where isForeign(record) && !before.contains(record.id ?? "") {
-      effects.log(.strangerFound(record.address))
+      effects.log(.foreignSentinelFound(record.address))
     }
     return records[index]
   }

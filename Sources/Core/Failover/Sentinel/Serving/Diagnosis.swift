@@ -94,7 +94,7 @@ struct Diagnosis {
     guard !opinions.isEmpty else {
       return "a sentinel that monitors a master named '\(input.configuration.masterName)'"
     }
-    if input.view.isHopeless { return old + "a failover to become possible" }
+    if input.view.isFailoverImpossible { return old + "a failover to become possible" }
     // A sentinel that is still waiting for votes may never get them.
     let leader = reachable.filter { $0.report?.failoverState != "wait_start" }
       .first { $0.opinion == .leads }
@@ -133,14 +133,14 @@ extension TrackerStatus {
           address: $0.address, id: $0.id, isReachable: $0.isReachable, master: $0.report?.master,
           configEpoch: $0.report?.epoch, opinion: $0.opinion,
           failure: $0.isReachable && !$0.knowsMaster ? unknownName : $0.failure?.reason,
-          isHeard: $0.isSubscribed,
+          isSubscribed: $0.isSubscribed,
           isForgotten: $0.isSeed && $0.id != nil && $0.unlistedSince != nil,
-          isStranger: set.isForeign($0))
+          isForeign: set.isForeign($0))
       },
       sentinelsReachable: set.reachableIDs.count,
       // A seed that has never answered may be one of the sentinels that others list.
       sentinelsKnown: max(set.knownIDs.count, set.reachableIDs.count + neverAnswered),
-      replicas: lists.ofMaster ?? [], failoversHastened: fastFailovers,
+      replicas: lists.ofMaster ?? [], fastFailoverCount: fastFailovers,
       isMaintained: input.nodes.isAnyInMaintenance)
     for (index, record) in set.records.enumerated() {
       sentinels[index].restriction = record.restrictionLease.restriction

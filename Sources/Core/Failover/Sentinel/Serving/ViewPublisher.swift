@@ -48,7 +48,7 @@ struct ViewPublisher {
     // already be out of use if a probe timed out during the stall.
     guard view.isServing || now - stallLoggedAt >= Self.stallLogMilliseconds else { return }
     stallLoggedAt = now
-    effects.log(.stoodStill)
+    effects.log(.stalled)
   }
 
   mutating func update(
@@ -81,7 +81,9 @@ struct ViewPublisher {
     } else if next.fence == nil, let fence = view.fence {
       effects.log(.fenceLifted(number: fence.number, reason: liftReason))
     }
-    if case .hopeless(let why) = state, !view.isHopeless { effects.log(.hopeless(reason: why)) }
+    if case .failoverImpossible(let why) = state, !view.isFailoverImpossible {
+      effects.log(.failoverImpossible(reason: why))
+    }
     view = next
     effects.publish(next)
   }
@@ -151,17 +153,17 @@ struct ViewPublisher {
   func givesUpAt(_ input: TrackerInput) -> Int64? {
     guard let impossibleSince else { return nil }
     let downAfter = input.votes.median(\.downAfterMilliseconds) ?? 0
-    return impossibleSince + max(input.configuration.hopelessAfterMilliseconds, downAfter)
+    return impossibleSince + max(input.configuration.impossibleAfterMilliseconds, downAfter)
   }
 
   private mutating func waitOrFail(_ reason: String, _ input: TrackerInput) -> MasterView.State {
-    guard input.configuration.whenHopeless == .fail, let cause = whyImpossible(input) else {
+    guard input.configuration.whenImpossible == .fail, let cause = whyImpossible(input) else {
       impossibleSince = nil
       return .waiting(reason: reason)
     }
     impossibleSince = impossibleSince ?? input.now
     if input.now < givesUpAt(input) ?? .max { return .waiting(reason: reason) }
-    return .hopeless(reason: reason == cause ? reason : "\(reason); \(cause)")
+    return .failoverImpossible(reason: reason == cause ? reason : "\(reason); \(cause)")
   }
 
   /// Why no failover can happen; nil if one can.

@@ -55,7 +55,7 @@ struct HeldPops: UpstreamComponent {
   }
 
   private func finding(of item: HeldReply) -> Stamp.Finding? {
-    guard let pop = item.pop, pop.bound != nil, !upstream.view.isHopeless,
+    guard let pop = item.pop, pop.bound != nil, !upstream.view.isFailoverImpossible,
       let client = clients[item.due.client], item.due.position + 1 == client.order.issued
     else { return .unknown }
     let found = upstream.stamps.reply(to: ReplicationProgress.command, pop.lookups).map(pop.finding)

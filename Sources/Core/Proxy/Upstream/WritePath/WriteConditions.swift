@@ -60,7 +60,7 @@ struct WriteConditions {
       switch view.state {
       case .serving(let isProvisional): isProvisional ? .provisional : .confirmed
       case .waiting: .unverified
-      case .hopeless: .irreplaceable
+      case .failoverImpossible: .irreplaceable
       }
     fence =
       view.fence.map {

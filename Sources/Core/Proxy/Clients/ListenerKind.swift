@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The listener through which a client connected.
-package enum Entrance: Sendable, CaseIterable {
+package enum ListenerKind: Sendable, CaseIterable {
   /// The Unix-domain socket.
   case socket
   /// The TCP listener.
