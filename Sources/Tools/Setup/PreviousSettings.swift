@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 import Failover
+import Proxy
 import Settings
 
 /// The settings of the file that `holdfast init` replaces. Each is either kept or named in a

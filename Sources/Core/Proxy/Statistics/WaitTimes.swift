@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package import Sessions
+import Sessions
 
 /// How long requests have waited before being sent, by reason.
 package struct WaitTimes: Sendable, Equatable {
