@@ -1,18 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
 
 /// Decodes text files as editors save them. Both executables read secrets through this type.
 package enum FileText {
-  /// The text in UTF-8, without a byte order mark. UTF-16 is recognized by its mark; other bytes
-  /// are returned unvalidated.
-  package static func utf8(_ bytes: [UInt8]) -> [UInt8] {
-    if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { return Array(bytes.dropFirst(3)) }
-    guard isUTF16(bytes), bytes.count.isMultiple(of: 2) else { return bytes }
-    let (high, low) = bytes[0] == 0xFE ? (0, 1) : (1, 0)
-    let units = stride(from: 2, to: bytes.count, by: 2).map { (index: Int) -> UInt16 in
-      UInt16(bytes[index + high]) << 8 | UInt16(bytes[index + low])
-    }
-    guard let text = String(validating: units, as: UTF16.self) else { return bytes }
-    return Array(text.utf8)
+  /// The text without a byte order mark; nil unless it is UTF-8, or UTF-16 with that mark.
+  package static func decode(_ bytes: [UInt8]) -> String? {
+    // Foundation would silently drop the last byte of UTF-16 with an odd length.
+    String(bytes: bytes, encoding: isUTF16(bytes) && bytes.count.isMultiple(of: 2) ? .utf16 : .utf8)
   }
 
   /// Whether the bytes begin with a UTF-16 byte order mark.
@@ -20,24 +14,15 @@ package enum FileText {
     bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF])
   }
 
-  /// The lines of UTF-8 text, which may end in LF, CRLF or CR.
-  package static func lines(_ bytes: some Sequence<UInt8>) -> [[UInt8]] {
-    var lines: [[UInt8]] = [[]]
-    var previous: UInt8 = 0
-    for byte in bytes {
-      if byte == 0x0D || (byte == 0x0A && previous != 0x0D) {
-        lines.append([])
-      } else if byte != 0x0A {
-        lines[lines.count - 1].append(byte)
-      }
-      previous = byte
-    }
-    return lines
+  /// The lines of a text, which may end in LF, CRLF or CR.
+  package static func lines(_ text: String) -> [String] {
+    text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }
+      .map(String.init)
   }
 
   /// A secret file's text without its final line ending; nil if the encoding is unknown.
   package static func secret(_ bytes: [UInt8]) -> String? {
-    guard let text = String(validating: utf8(bytes), as: UTF8.self) else { return nil }
+    guard let text = decode(bytes) else { return nil }
     return text.last?.isNewline == true ? String(text.dropLast()) : text
   }
 

@@ -7,10 +7,11 @@ extension Reader {
   /// Reads the whole file, even after an error.
   mutating func read(file path: String) {
     do throws(Files.Failure) {
-      let bytes = FileText.utf8(try Files.read(path, bytesMax: Self.fileBytesMax).bytes)
-      guard !bytes.contains(0), let text = String(validating: bytes, as: UTF8.self) else {
-        let index = FileText.lines(bytes).firstIndex {
-          $0.contains(0) || String(validating: $0, as: UTF8.self) == nil
+      let bytes = try Files.read(path, bytesMax: Self.fileBytesMax).bytes
+      guard let text = FileText.decode(bytes), !text.utf8.contains(0) else {
+        // This decoder marks each invalid byte with U+FFFD.
+        let index = FileText.lines(String(decoding: bytes, as: UTF8.self)).firstIndex {
+          $0.unicodeScalars.contains { $0 == "\0" || $0 == "\u{FFFD}" }
         }
         problems.append(
           .init(

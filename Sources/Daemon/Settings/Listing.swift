@@ -17,8 +17,8 @@ enum Listing {
   /// The settings in a listing; nil if the text has any other kind of line.
   static func entries(_ text: String) -> [(key: Key, value: String, line: Int)]? {
     var entries: [(key: Key, value: String, line: Int)] = []
-    for (index, bytes) in FileText.lines(text.utf8).enumerated() {
-      let line = String(decoding: bytes, as: UTF8.self)
+    for (index, line) in FileText.lines(text).enumerated() {
+      let bytes = Array(line.utf8)
       let ignored = ["#", "warning: ", "these settings are ok"]
       if line.isEmpty || ignored.contains(where: { line.hasPrefix($0) }) { continue }
       let path = bytes.prefix { $0 != UInt8(ascii: ":") }

@@ -9,10 +9,11 @@ package struct PEMFile {
   /// Reads a file. Accepts byte order marks, UTF-16, any line ending, indentation, empty lines and
   /// files that were concatenated without a final newline.
   package init(_ path: String) throws(Files.Failure) {
-    let bytes = FileText.utf8(try Files.read(path, bytesMax: 1 << 20).bytes)
-    isBinary = bytes.contains(0) || bytes.starts(with: [0x30, 0x82])
-    lines = FileText.lines(bytes).flatMap { (bytes: [UInt8]) -> [String] in
-      let line = FileText.trimmed(String(decoding: bytes, as: UTF8.self))
+    let bytes = try Files.read(path, bytesMax: 1 << 20).bytes
+    // Comments between the blocks may be in any encoding.
+    let text = FileText.decode(bytes) ?? String(decoding: bytes, as: UTF8.self)
+    isBinary = text.utf8.contains(0) || bytes.starts(with: [0x30, 0x82])
+    lines = FileText.lines(text).map { FileText.trimmed($0) }.flatMap { line -> [String] in
       guard line.hasPrefix("-----END "), let next = line.firstRange(of: "-----BEGIN ") else {
         return line.isEmpty ? [] : [line]
       }

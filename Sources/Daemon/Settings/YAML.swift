@@ -181,7 +181,8 @@ struct YAMLReader: ~Copyable {
     guard parser.error == YAML_READER_ERROR else {
       return YAMLMistakes.error(
         problem, line: parser.problem_mark.line,
-        context: parser.context == nil ? nil : parser.context_mark.line, in: text)
+        context: parser.context == nil ? nil : parser.context_mark.line,
+        in: String(decoding: text, as: UTF8.self))
     }
     // A reader's error has an offset instead.
     let before = text.prefix(parser.problem_offset)

@@ -45,10 +45,8 @@ enum YAMLMistakes {
 
   /// Improves a libyaml error. `line` is where the parser stopped, and `context` where the
   /// unfinished construct began; both count from 0.
-  static func error(
-    _ problem: String, line: Int, context: Int?, in text: some Sequence<UInt8>
-  ) -> YAMLError {
-    let lines = FileText.lines(text).prefix(line + 1).map { String(decoding: $0, as: UTF8.self) }
+  static func error(_ problem: String, line: Int, context: Int?, in text: String) -> YAMLError {
+    let lines = FileText.lines(text).prefix(line + 1)
     // The parser often notices a mistake only in the next line.
     let previous = lines.prefix(line).lastIndex {
       let text = FileText.trimmed($0)

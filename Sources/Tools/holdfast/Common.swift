@@ -48,10 +48,10 @@ struct Common: ParsableArguments {
       bytes.append(byte)
     }
     guard !bytes.isEmpty else { throw Failure.unreachable("The password file \(file) is empty.") }
-    let line = FileText.utf8(bytes).prefix { $0 != 0 && $0 != 0x0A }
-    guard let password = FileText.secret(Array(line)) else {
+    guard let text = FileText.secret(bytes) else {
       throw Failure.unreachable("The password file \(file) is not UTF-8 text. Save it as UTF-8.")
     }
+    let password = String(text.prefix { $0 != "\0" && $0 != "\n" && $0 != "\r\n" })
     if let warning = FileText.warning(aboutPassword: password) { warn("\(file) \(warning)") }
     return password
   }
