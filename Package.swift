@@ -99,8 +99,8 @@ let daemon = modules(
     .target(
       name: "Settings",
       dependencies: [
-        "CYAML", "Failover", "Gateway", "Proxy", "RESP", "Monitor", "Sessions", "Systemd",
-        "Wording", nioTLS, .product(name: "NIOCore", package: "swift-nio"),
+        "CYAML", "Failover", "Gateway", "Platform", "Proxy", "RESP", "Monitor", "Sessions",
+        "Systemd", "Wording", nioTLS, .product(name: "NIOCore", package: "swift-nio"),
       ]),
     // Administrative commands, logs, metrics, the status page and reloads.
     .target(
@@ -133,8 +133,8 @@ let tools = modules(
     .target(
       name: "Setup",
       dependencies: [
-        "Doctor", "Failover", "Gateway", "Proxy", "RESP", "Resolver", "Monitor", "Settings",
-        "Wording", nioTLS,
+        "Doctor", "Failover", "Gateway", "Platform", "Proxy", "RESP", "Resolver", "Monitor",
+        "Settings", "Wording", nioTLS,
       ]),
     // `holdfast cluster migrate`: copies a master's data to a cluster.
     .target(
@@ -331,8 +331,8 @@ let package = Package(
     .testTarget(
       name: "OperatorTests",
       dependencies: [
-        "Doctor", "Failover", "Gateway", "holdfast", "Migration", "Monitor", "Proxy", "RESP",
-        "ServerGuard", "Sessions", "Settings", "Setup", "TestSupport", "Wording",
+        "Doctor", "Failover", "Gateway", "holdfast", "Migration", "Monitor", "Platform", "Proxy",
+        "RESP", "ServerGuard", "Sessions", "Settings", "Setup", "TestSupport", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ],
       swiftSettings: strict),

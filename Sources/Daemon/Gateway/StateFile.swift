@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 
 /// A file in the state directory, readable only by the daemon's user. It is replaced atomically, so
 /// a crash leaves either the old or the new contents.
@@ -14,29 +15,17 @@ struct StateFile: Sendable {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { return nil }
     defer { close(descriptor) }
-    var bytes: [UInt8] = []
-    var chunk = [UInt8](repeating: 0, count: 64 << 10)
-    while bytes.count < bytesMax {
-      let count = chunk.withUnsafeMutableBytes { Glibc.read(descriptor, $0.baseAddress, $0.count) }
-      guard count > 0 else { break }
-      bytes += chunk.prefix(count)
-    }
-    return Array(bytes.prefix(bytesMax))
+    return Descriptor.read(descriptor, bytesMax: bytesMax).bytes
   }
 
   /// Replaces the file's contents with the concatenation of `parts`.
   func replace(with parts: [[UInt8]]) throws(Failure) {
     let draft = path + ".new"
-    let descriptor = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw Self.failure("create", draft) }
-    // The umask must not change the mode.
-    fchmod(descriptor, 0o600)
-    for bytes in parts where !Self.write(bytes, to: descriptor) {
-      defer { close(descriptor) }
-      throw Self.failure("write", draft)
+    // A crash may have left one behind.
+    unlink(draft)
+    guard createFile(draft, parts.flatMap { $0 }, mode: 0o600) else {
+      throw Self.failure("create", draft)
     }
-    let isSynced = fsync(descriptor) == 0
-    guard close(descriptor) == 0, isSynced else { throw Self.failure("write", draft) }
     guard rename(draft, path) == 0 else { throw Self.failure("replace", path) }
   }
 
@@ -46,18 +35,7 @@ struct StateFile: Sendable {
     let descriptor = open(path, O_WRONLY | O_APPEND | O_CLOEXEC)
     guard descriptor >= 0 else { return false }
     defer { close(descriptor) }
-    return Self.write(bytes, to: descriptor) && fsync(descriptor) == 0
-  }
-
-  private static func write(_ bytes: [UInt8], to descriptor: CInt) -> Bool {
-    var rest = bytes[...]
-    while !rest.isEmpty {
-      let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-      if count < 0, errno == EINTR { continue }
-      guard count > 0 else { return false }
-      rest = rest.dropFirst(count)
-    }
-    return true
+    return Descriptor.write(bytes, to: descriptor) && fsync(descriptor) == 0
   }
 
   private static func failure(_ what: String, _ path: String) -> Failure {

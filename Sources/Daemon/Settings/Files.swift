@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import Glibc
+import Platform
 
-/// Reading small files.
+/// Reads small files. Foundation's readers have no size limit, and always follow links.
 package enum Files {
   /// Metadata that changes when a file does.
   package struct Stamp: Sendable, Equatable {
@@ -57,15 +58,9 @@ package enum Files {
     var status = stat()
     guard fstat(descriptor, &status) == 0 else { throw Failure(errno: errno) }
     guard status.st_mode & S_IFMT == S_IFREG else { throw Failure("Not a regular file") }
-    var bytes: [UInt8] = []
-    var chunk = [UInt8](repeating: 0, count: 4096)
-    while true {
-      let count = Glibc.read(descriptor, &chunk, chunk.count)
-      if count < 0, errno == EINTR { continue }
-      guard count >= 0 else { throw Failure(errno: errno) }
-      if count == 0 { return (bytes, Stamp(status)) }
-      bytes.append(contentsOf: chunk[..<count])
-      guard bytes.count <= bytesMax else { throw Failure("File is larger than \(bytesMax) bytes") }
-    }
+    let (bytes, error) = Descriptor.read(descriptor, bytesMax: bytesMax + 1)
+    if let error { throw Failure(errno: error) }
+    guard bytes.count <= bytesMax else { throw Failure("File is larger than \(bytesMax) bytes") }
+    return (bytes, Stamp(status))
   }
 }

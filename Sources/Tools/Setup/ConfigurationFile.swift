@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 import Settings
 
 /// Writes a configuration file atomically, and never loses the previous one.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 
 /// Runs other programs and captures their standard output.
 enum Subprocess {
@@ -26,13 +27,7 @@ enum Subprocess {
     var child: pid_t = 0
     let code = posix_spawnp(&child, arguments[0], &actions, nil, vector, environ)
     close(ends[1])
-    var bytes: [UInt8] = []
-    var chunk = [UInt8](repeating: 0, count: 4096)
-    while bytes.count < bytesMax {
-      let count = read(ends[0], &chunk, chunk.count)
-      guard count > 0 else { break }
-      bytes += chunk.prefix(count)
-    }
+    let bytes = Descriptor.read(ends[0], bytesMax: bytesMax).bytes
     close(ends[0])
     guard code == 0 else { throw failure(code) }
     var status: Int32 = 0

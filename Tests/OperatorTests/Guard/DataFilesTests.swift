@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
 import Glibc
+import Platform
 import RESP
 import TestSupport
 import Testing

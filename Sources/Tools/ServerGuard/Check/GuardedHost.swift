@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 import Setup
 
 /// Installs and checks the guard in the units of this host's nodes. It restarts nothing.

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
 import Platform
-import Setup
 
 // What one run of the guard leaves for the next one, in the data directory.
 extension DataFiles {

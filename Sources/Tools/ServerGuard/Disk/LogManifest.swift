@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 import RESP
 
 /// The list of a node's append-only files (`aof.c`, `aofLoadManifestFromFile`).

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 import Settings
 
 /// Reads and replaces the text files of a generated directory or a host.
@@ -29,7 +30,7 @@ enum FileTree {
 
   /// The files below a directory, except hidden ones. Each path begins with a slash.
   static func paths(in directory: String) -> [String] {
-    names(in: directory).filter { !$0.hasPrefix(".") }.flatMap { name -> [String] in
+    Directory.names(in: directory).filter { !$0.hasPrefix(".") }.flatMap { name -> [String] in
       let path = "\(directory)/\(name)"
       return isDirectory(path) ? paths(in: path).map { "/\(name)\($0)" } : ["/\(name)"]
     }
@@ -57,7 +58,7 @@ enum FileTree {
 
   /// Removes a file or a whole directory, if it exists.
   static func remove(_ path: String) throws(SetupError) {
-    if isDirectory(path) { for name in names(in: path) { try remove("\(path)/\(name)") } }
+    if isDirectory(path) { for name in Directory.names(in: path) { try remove("\(path)/\(name)") } }
     let isRemoved = try DirectoryEntry.with(path) { directory, name in
       unlinkat(directory, name, 0) == 0
         || errno == EISDIR && unlinkat(directory, name, AT_REMOVEDIR) == 0
@@ -90,18 +91,5 @@ enum FileTree {
   private static func isDirectory(_ path: String) -> Bool {
     var status = stat()
     return lstat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
-  }
-
-  static func names(in directory: String) -> [String] {
-    guard let stream = opendir(directory) else { return [] }
-    defer { closedir(stream) }
-    var names: [String] = []
-    while let entry = readdir(stream) {
-      names.append(
-        withUnsafeBytes(of: &entry.pointee.d_name) {
-          String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-        })
-    }
-    return names.filter { $0 != "." && $0 != ".." }.sorted()
   }
 }

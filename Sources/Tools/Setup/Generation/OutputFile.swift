@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 
 /// A generated file. Only its owner can read it, because most contain passwords.
 struct OutputFile {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import Platform
 
 /// Rebuilds a generated directory from the records that `install` keeps on the hosts.
 struct Recovery {
@@ -16,7 +17,7 @@ struct Recovery {
   /// - Parameter directory: Each of its subdirectories is a copy of one host's records.
   init(records directory: String) throws(SetupError) {
     var found: [Record] = []
-    for host in FileTree.names(in: directory) {
+    for host in Directory.names(in: directory) {
       for path in InstallRecord.finished(in: "\(directory)/\(host)") {
         found.append(Record(path: path, manifest: try Manifest(directory: path)))
       }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Platform
 import RESP
 
 /// A host's copy of what was installed on it. It distinguishes changes in the generated directory
@@ -17,7 +18,7 @@ struct InstallRecord {
 
   /// The records of completed installations in a copy of ``root``.
   static func finished(in root: String) -> [String] {
-    FileTree.names(in: root).map { "\(root)/\($0)" }.filter {
+    Directory.names(in: root).map { "\(root)/\($0)" }.filter {
       FileTree.exists("\($0)/\(Manifest.fileName)") && !FileTree.exists($0 + unfinishedMark)
     }
   }

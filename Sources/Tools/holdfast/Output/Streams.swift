@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import Platform
 import Wording
 
 /// Writes text to standard output unchanged.
@@ -16,10 +17,5 @@ func warn(_ message: String) {
 }
 
 func writeAll(_ text: String, to descriptor: Int32) {
-  var bytes = Array(text.utf8)[...]
-  while !bytes.isEmpty {
-    let count = bytes.withUnsafeBytes { write(descriptor, $0.baseAddress, $0.count) }
-    guard count > 0 else { return }
-    bytes = bytes.dropFirst(count)
-  }
+  Descriptor.write(Array(text.utf8), to: descriptor)
 }
