@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
 import Glibc
 import NIOCore
 import Proxy
@@ -33,12 +34,8 @@ extension ProcessFacts {
 
   /// Reads the second field of proc_pid_statm(5), which is measured in pages.
   private static func residentBytes() -> Int64 {
-    guard let file = fopen("/proc/self/statm", "r") else { return 0 }
-    defer { fclose(file) }
-    var line = [CChar](repeating: 0, count: 128)
-    guard fgets(&line, 128, file) != nil else { return 0 }
-    let bytes = line.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
-    let words = String(decoding: bytes, as: UTF8.self).split(separator: " ")
+    let text = try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8)
+    let words = text?.split(separator: " ") ?? []
     return (words.count > 1 ? Int64(words[1]) ?? 0 : 0) * Int64(sysconf(Int32(_SC_PAGESIZE)))
   }
 }

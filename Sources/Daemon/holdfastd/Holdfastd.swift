@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import BuildInfo
+import FoundationEssentials
 import Glibc
 import Operations
 import Settings
@@ -67,7 +68,7 @@ struct Holdfastd: AsyncParsableCommand {
 
   func run() async throws {
     let flags = try flags()
-    let environment = Self.environment()
+    let environment = ProcessInfo.processInfo.environment
     let live: LiveSettings
     do {
       live = try LiveSettings(file: config, environment: environment, flags: flags)
@@ -128,18 +129,6 @@ struct Holdfastd: AsyncParsableCommand {
         (String(assignment[..<equals]), String(assignment[assignment.index(after: equals)...])))
     }
     return flags
-  }
-
-  private static func environment() -> [String: String] {
-    var result: [String: String] = [:]
-    var entry = environ
-    while let text = entry.pointee {
-      let pair = String(cString: text).split(
-        separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-      if pair.count == 2 { result[String(pair[0])] = String(pair[1]) }
-      entry += 1
-    }
-    return result
   }
 
   /// Writes the reason to standard error and exits, by default with EX_CONFIG.

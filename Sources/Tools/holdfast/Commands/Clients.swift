@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
-import Glibc
+import FoundationEssentials
 import RESP
 import Wording
 
@@ -38,11 +38,7 @@ struct ClientTable {
 
   /// Reads the name locally, because the daemon's sandbox hides other processes.
   static func processName(_ pid: Int64) -> String {
-    guard let file = fopen("/proc/\(pid)/comm", "r") else { return "-" }
-    defer { fclose(file) }
-    var line = [CChar](repeating: 0, count: 64)
-    guard fgets(&line, 64, file) != nil else { return "-" }
-    let bytes = line.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }
+    guard let bytes = FileManager.default.contents(atPath: "/proc/\(pid)/comm") else { return "-" }
     return clean(String(decoding: bytes, as: UTF8.self)).split(separator: " ").joined(
       separator: " ")
   }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import FoundationEssentials
 import Glibc
 import Migration
 import Setup
@@ -55,7 +56,7 @@ extension Cluster {
     func run() async throws {
       var request = MigrationRequest(addresses: addresses)
       request.configurationFile = config
-      request.environment = processEnvironment
+      request.environment = ProcessInfo.processInfo.environment
       request.username = clusterUsername
       request.passwordFile = clusterPasswordFile
       request.overrides = clusterSet.map(Self.assignment)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import FoundationEssentials
 import Glibc
 import RESP
 import Setup
@@ -41,10 +42,9 @@ struct Config: ParsableCommand {
 
     /// The daemon next to this executable, or else the one in `PATH`.
     private static var daemon: String {
-      var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
-      let count = readlink("/proc/self/exe", &path, path.count - 1)
-      let sibling = String(decoding: path.prefix(max(0, count)), as: UTF8.self) + "d"
-      return count > 0 && access(sibling, X_OK) == 0 ? sibling : "holdfastd"
+      let own = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
+      guard let own, access(own + "d", X_OK) == 0 else { return "holdfastd" }
+      return own + "d"
     }
   }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import FoundationEssentials
 import ServerGuard
 import Setup
 import Wording
@@ -76,15 +77,14 @@ extension Guard {
       guard let nodeFile else {
         return try Guard.onHost { try $0.check(units, isOffline: offline) }
       }
+      let environment = ProcessInfo.processInfo.environment
       let command = ServerCommand(
         directives: serverDirective,
-        expansions: serverVariable.compactMap { processEnvironment[$0] },
+        expansions: serverVariable.compactMap { environment[$0] },
         mustNotify: mustNotify)
       let problems: [String]
       do {
-        let node = try NodeGuard(nodeFile: nodeFile, settingsFile: config, processEnvironment) {
-          _ in
-        }
+        let node = try NodeGuard(nodeFile: nodeFile, settingsFile: config, environment) { _ in }
         problems = await node.check(command, isOffline: offline)
         for note in node.notes { put(clean(note) + "\n") }
       } catch {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import FoundationEssentials
 import ServerGuard
 import Wording
 
@@ -23,8 +24,9 @@ struct Guard: ParsableCommand {
     var config: String?
 
     func run(_ action: (NodeGuard) async throws -> String) async throws {
+      let environment = ProcessInfo.processInfo.environment
       do {
-        let nodeGuard = try NodeGuard(nodeFile: node, settingsFile: config, processEnvironment) {
+        let nodeGuard = try NodeGuard(nodeFile: node, settingsFile: config, environment) {
           put(clean($0) + "\n")
         }
         put(clean(try await action(nodeGuard)) + "\n")
