@@ -19,14 +19,8 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
 
     /// Nil for anything but 64 hexadecimal digits.
     public init?(hexadecimal text: String) {
-      let digits = Array(text.utf8)
-      guard digits.count == 64 else { return nil }
-      var secret: [UInt8] = []
-      for position in stride(from: 0, to: digits.count, by: 2) {
-        guard let high = Character(UnicodeScalar(digits[position])).hexDigitValue,
-          let low = Character(UnicodeScalar(digits[position + 1])).hexDigitValue
-        else { return nil }
-        secret.append(UInt8(high << 4 | low))
+      guard let secret = Hexadecimal.bytes(ArraySlice(text.utf8)), secret.count == 32 else {
+        return nil
       }
       func derive(_ purpose: String, bytes count: Int) -> SymmetricKey {
         HKDF<SHA256>.deriveKey(

@@ -70,15 +70,15 @@ package func isEqualInConstantTime(_ left: [UInt8], _ right: [UInt8]) -> Bool {
   return difference == 0
 }
 
-/// Lowercase hex.
-enum Hexadecimal {
+/// Hex, which is written in lowercase.
+package enum Hexadecimal {
   static func isDigit(_ byte: UInt8) -> Bool {
     (0x30...0x39).contains(byte) || (0x61...0x66).contains(byte)
   }
 
   static func text(_ digest: some Digest) -> [UInt8] { digest.withUnsafeBytes { text($0) } }
 
-  static func text(_ bytes: [UInt8]) -> [UInt8] { bytes.withUnsafeBytes { text($0) } }
+  package static func text(_ bytes: [UInt8]) -> [UInt8] { bytes.withUnsafeBytes { text($0) } }
 
   private static func text(_ bytes: UnsafeRawBufferPointer) -> [UInt8] {
     // Without a lookup table or overflow checks, the compiler can vectorize the loop.
@@ -90,6 +90,20 @@ enum Hexadecimal {
       }
       return Array(UnsafeRawBufferPointer(start: pairs.baseAddress, count: 2 * bytes.count))
     }
+  }
+
+  /// Decodes digits of either case; nil if the text is not pairs of digits.
+  package static func bytes(_ text: ArraySlice<UInt8>) -> [UInt8]? {
+    guard text.count.isMultiple(of: 2) else { return nil }
+    var bytes: [UInt8] = []
+    bytes.reserveCapacity(text.count / 2)
+    for index in stride(from: text.startIndex, to: text.endIndex, by: 2) {
+      guard let high = Character(Unicode.Scalar(text[index])).hexDigitValue,
+        let low = Character(Unicode.Scalar(text[index + 1])).hexDigitValue
+      else { return nil }
+      bytes.append(UInt8(high << 4 | low))
+    }
+    return bytes
   }
 
   static func random(bytes count: Int, _ random: inout some RandomNumberGenerator) -> [UInt8] {

@@ -94,21 +94,22 @@ struct RevocationFile: Sendable {
     if let epoch = revocation.epoch {
       let spared = epoch.spared.isEmpty ? [] : [epoch.spared]
       for part in [epoch.user, epoch.former, epoch.current] + spared {
-        line += hex(part)
+        line += Hexadecimal.text(part)
         line.append(colon)
       }
       line.removeLast()
       if !revocation.adoptingUser.isEmpty {
-        line += [space] + userMark + hex(revocation.adoptingUser)
+        line += [space] + userMark + Hexadecimal.text(revocation.adoptingUser)
       }
     } else {
       line.append(nothing)
       if !revocation.user.isEmpty, !revocation.handlesAlone.isEmpty {
-        line += [space] + userMark + hex(revocation.user)
+        line += [space] + userMark + Hexadecimal.text(revocation.user)
       }
     }
     let words =
-      revocation.handlesAlone.map { [handleMark] + Array($0.utf8) } + revocation.members.map(hex)
+      revocation.handlesAlone.map { [handleMark] + Array($0.utf8) }
+      + revocation.members.map(Hexadecimal.text)
     guard line.count < bytesMax else { return ([], words.count) }
     var count = 0
     for word in words where line.count + word.count + 2 <= bytesMax {
@@ -127,8 +128,9 @@ struct RevocationFile: Sendable {
   private static func line(_ postponed: PendingRevocation.Postponed) -> [UInt8] {
     let fields: [[UInt8]] =
       switch postponed {
-      case .kill(let user, let handle): [killMark, hex(user), hex(handle)]
-      case .logoutAll(let user): [logoutMark, hex(user)]
+      case .kill(let user, let handle):
+        [killMark, Hexadecimal.text(user), Hexadecimal.text(handle)]
+      case .logoutAll(let user): [logoutMark, Hexadecimal.text(user)]
       }
     return Array(fields.joined(separator: [colon])) + [lineEnd]
   }
@@ -136,10 +138,10 @@ struct RevocationFile: Sendable {
   private static func parsePostponed(_ line: ArraySlice<UInt8>) -> PendingRevocation.Postponed? {
     guard line.starts(with: killMark) || line.starts(with: logoutMark) else { return nil }
     let fields = line.split(separator: colon)
-    guard fields.count >= 2, let user = bytes(fields[1]) else { return nil }
+    guard fields.count >= 2, let user = Hexadecimal.bytes(fields[1]) else { return nil }
     if fields.count == 2, fields[0].elementsEqual(logoutMark) { return .logoutAll(user: user) }
     guard fields.count == 3, fields[0].elementsEqual(killMark) else { return nil }
-    return bytes(fields[2]).map { .kill(user: user, handle: $0) }
+    return Hexadecimal.bytes(fields[2]).map { .kill(user: user, handle: $0) }
   }
 
   /// Parses a line, or returns nil if it is malformed. The revocation's delay is not stored,
@@ -151,7 +153,8 @@ struct RevocationFile: Sendable {
     revocation.postponed = parsePostponed(line)
     guard revocation.postponed == nil else { return revocation }
     if !first.elementsEqual([nothing]) {
-      let parts = first.split(separator: colon, omittingEmptySubsequences: false).map(bytes)
+      let parts = first.split(separator: colon, omittingEmptySubsequences: false).map(
+        Hexadecimal.bytes)
       guard 3...4 ~= parts.count, let user = parts[0], let former = parts[1],
         let current = parts[2], let spared = parts.count == 4 ? parts[3] : []
       else { return nil }
@@ -160,55 +163,21 @@ struct RevocationFile: Sendable {
     }
     for word in words.dropFirst() {
       if word.count > userMark.count, word.starts(with: userMark) {
-        guard let user = bytes(word.dropFirst(userMark.count)) else { return nil }
+        guard let user = Hexadecimal.bytes(word.dropFirst(userMark.count)) else { return nil }
         if revocation.epoch == nil {
           revocation.user = user
         } else {
           revocation.adoptingUser = user
         }
       } else if word.first == handleMark {
-        guard bytes(word.dropFirst()) != nil else { return nil }
+        guard Hexadecimal.bytes(word.dropFirst()) != nil else { return nil }
         revocation.handlesAlone.append(String(decoding: word.dropFirst(), as: UTF8.self))
-      } else if let member = bytes(word) {
+      } else if let member = Hexadecimal.bytes(word) {
         revocation.members.append(member)
       } else {
         return nil
       }
     }
     return revocation
-  }
-
-  private static let digits = Array("0123456789abcdef".utf8)
-
-  private static func hex(_ bytes: [UInt8]) -> [UInt8] {
-    var text: [UInt8] = []
-    text.reserveCapacity(2 * bytes.count)
-    for byte in bytes {
-      text.append(digits[Int(byte >> 4)])
-      text.append(digits[Int(byte & 15)])
-    }
-    return text
-  }
-
-  private static func bytes(_ hex: ArraySlice<UInt8>) -> [UInt8]? {
-    guard hex.count.isMultiple(of: 2) else { return nil }
-    var bytes: [UInt8] = []
-    bytes.reserveCapacity(hex.count / 2)
-    var index = hex.startIndex
-    while index < hex.endIndex {
-      guard let high = digit(hex[index]), let low = digit(hex[index + 1]) else { return nil }
-      bytes.append(high << 4 | low)
-      index += 2
-    }
-    return bytes
-  }
-
-  private static func digit(_ letter: UInt8) -> UInt8? {
-    switch letter {
-    case UInt8(ascii: "0")...UInt8(ascii: "9"): letter - UInt8(ascii: "0")
-    case UInt8(ascii: "a")...UInt8(ascii: "f"): letter - UInt8(ascii: "a") + 10
-    case UInt8(ascii: "A")...UInt8(ascii: "F"): letter - UInt8(ascii: "A") + 10
-    default: nil
-    }
   }
 }
