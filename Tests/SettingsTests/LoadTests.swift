@@ -245,6 +245,8 @@ struct SecretFileTests {
     arguments: [
       ([], "File is empty"), ([10], "File is empty"),
       ([0x68, 0xff, 0x75], "File is not UTF-8 text"),
+      // UTF-16 that ends within a character.
+      ([0xff, 0xfe, 0x68, 0x00, 0x75], "File is not UTF-8 text"),
     ] as [([UInt8], String)])
   func errorsNameTheFileAndNeverTheContent(bytes: [UInt8], reason: String) throws {
     let folder = try TestDirectory()

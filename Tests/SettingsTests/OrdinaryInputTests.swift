@@ -37,6 +37,16 @@ struct OrdinaryInputTests {
     }
   }
 
+  @Test func aPEMFileIsReadInEveryEncodingAndWithALatin1Comment() throws {
+    let folder = try TestDirectory()
+    let block = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+    for bytes in Self.encodings(block) {
+      #expect(try PEMFile(folder.write("pem", bytes: bytes)).bytes == Array(block.utf8))
+    }
+    let commented = try folder.write("pem", bytes: [0x66, 0xFC, 0x0A] + Array(block.utf8))
+    #expect(try PEMFile(commented).bytes == Array(("f\u{FFFD}\n" + block).utf8))
+  }
+
   @Test func blanksAroundAnEncryptionKeyAreIgnored() throws {
     let folder = try TestDirectory()
     let digits = String(repeating: "0a", count: 32)
