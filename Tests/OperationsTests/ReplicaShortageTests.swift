@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Failover
+import Proxy
 import Settings
 import Systemd
 import Testing

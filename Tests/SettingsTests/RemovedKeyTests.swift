@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-import TestSupport
+import Gateway
+import Proxy
 import Testing
 
 @testable import Settings

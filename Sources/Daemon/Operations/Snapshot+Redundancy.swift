@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 import Failover
+import Proxy
 import RESP
 import Settings
 

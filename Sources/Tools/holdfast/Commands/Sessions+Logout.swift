@@ -2,6 +2,7 @@
 import ArgumentParser
 import HoldfastJSON
 import RESP
+import Wording
 
 extension Sessions {
   struct Logout: ParsableCommand {
