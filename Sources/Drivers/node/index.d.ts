@@ -242,15 +242,6 @@ export class HoldfastStore extends session.Store {
    */
   watch(session: { sessionID?: string } | string, callback: () => unknown): () => void;
 
-  /** Like `revoke()`, but returns whether the session existed. */
-  end(user: User, handle: string): Promise<boolean>;
-
-  /** Like `logoutEverywhere()`, but returns only the count. */
-  logOutEverywhere(user: User, except?: SessionRequest | string): Promise<number>;
-
-  /** The same as `countFailedLogin()`. */
-  loginFailed(user: User, request?: SessionRequest): Promise<number>;
-
   /** Cancels all watches and revocation callbacks, and closes the connections that the store opened for `url`. */
   close(): void;
 }

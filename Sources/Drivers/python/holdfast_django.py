@@ -22,36 +22,25 @@ from django.contrib import auth
 
 from holdfast_sessions import (
     Device, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError, SessionLimitError,
-    django_accounts, django_checks, django_connection, django_helpers,
+    django_accounts, django_checks, django_helpers,
 )
-from holdfast_sessions.address import PROTOCOL
-from holdfast_sessions.data import MISSING
 from holdfast_sessions.django_connection import call
 from holdfast_sessions.django_fallback import cached_database_sessions, database_sessions
 from holdfast_sessions.django_helpers import (
-    acount_failed_login, adevices, aend, alog_out_everywhere, alogin_failed, alogout_everywhere, alogout_others,
-    arevoke, count_failed_login, devices, end, log_out_everywhere, login_failed, logout_everywhere, logout_others,
-    on_revocation, revoke, watch,
+    acount_failed_login, adevices, alogout_everywhere, alogout_others, arevoke, count_failed_login, devices,
+    logout_everywhere, logout_others, on_revocation, revoke, watch,
 )
 from holdfast_sessions.django_middleware import ASGIMiddleware, SessionMiddleware
 from holdfast_sessions.django_store import SessionStore
-from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS
 from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
-from holdfast_sessions.session_writer import MERGES_MAX
 
 __all__ = [
-    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "ASGIMiddleware", "Device",
-    "RememberMeError", "Revocation", "RevocationEvent", "SessionBusyError", "SessionConflictError", "SessionLimitError",
-    "SessionMiddleware", "SessionStore", "acount_failed_login", "adevices", "aend", "alog_out_everywhere",
-    "alogin_failed", "alogout_everywhere", "alogout_others", "arevoke", "cached_database_sessions", "call",
-    "count_failed_login", "database_sessions", "devices", "end", "log_out_everywhere", "login_failed",
-    "logout_everywhere", "logout_others", "on_revocation", "revoke", "session_lock", "session_lock_exempt", "watch",
+    "ASGIMiddleware", "Device", "RememberMeError", "Revocation", "RevocationEvent", "SessionBusyError",
+    "SessionConflictError", "SessionLimitError", "SessionMiddleware", "SessionStore", "acount_failed_login", "adevices",
+    "alogout_everywhere", "alogout_others", "arevoke", "cached_database_sessions", "call", "count_failed_login",
+    "database_sessions", "devices", "logout_everywhere", "logout_others", "on_revocation", "revoke", "session_lock",
+    "session_lock_exempt", "watch",
 ]
-
-# As in earlier releases, replacing `_redis` or the lock times in this module takes effect.
-_redis = django_connection.backend
-django_connection.backend = lambda: _redis()
-django_connection.lock_milliseconds = lambda: (LOCK_MILLISECONDS, WAIT_MILLISECONDS)
 
 auth.user_login_failed.connect(django_helpers.on_login_failed)
 django_accounts.connect()

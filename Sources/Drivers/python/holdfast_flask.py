@@ -33,26 +33,23 @@ from holdfast_sessions import (
     SessionLimitError, flask_fallback, flask_guest_cookie, flask_login_support, flask_users, namespaces, remember_me,
     users,
 )
-from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
-from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime, require_user_key
+from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, custom_lifetime, require_user_key
 from holdfast_sessions.errors import SessionUnavailableError
 from holdfast_sessions.flask_migration import previous_store, warn_of_ignored_settings
 from holdfast_sessions.flask_response import SavingInterface, finish_request, handle_error
 from holdfast_sessions.flask_state import (
     REQUEST_ATTRIBUTE, Configuration, RequestState, Session, changeable_state, current_state, is_copy,
 )
-from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
+from holdfast_sessions.lock import SessionLock
 from holdfast_sessions.lock_policy import LockPolicy, policy_of, session_lock, session_lock_exempt
 from holdfast_sessions.operation import Operation
 from holdfast_sessions.options import Options
-from holdfast_sessions.session_writer import MERGES_MAX
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast",
-    "RememberMeError", "Revocation", "RevocationEvent", "Session", "SessionBusyError", "SessionConflictError",
-    "SessionLimitError", "cookie_sessions", "session_lock", "session_lock_exempt",
+    "Device", "Holdfast", "RememberMeError", "Revocation", "RevocationEvent", "Session", "SessionBusyError",
+    "SessionConflictError", "SessionLimitError", "cookie_sessions", "session_lock", "session_lock_exempt",
 ]
 
 
@@ -225,20 +222,6 @@ class Holdfast(SavingInterface):
         state.run(state.lifecycle.settle())
         return self._configuration.client.subscription.watch(state.lifecycle.next_id or state.lifecycle.id, callback)
 
-    # Names of earlier releases
-
-    def end(self, user: object, handle: str) -> bool:
-        """Like `revoke`, but returns only whether the session existed."""
-        return bool(self.revoke(user, handle))
-
-    def log_out_everywhere(self, user: object, but_here: bool = False) -> int:
-        """Like `logout_everywhere`, but returns only the count."""
-        return self.logout_everywhere(user, but_here).count
-
-    def login_failed(self, user: object) -> int:
-        """The same as `count_failed_login`."""
-        return self.count_failed_login(user)
-
     # Low-level access
 
     def call(self, *words: Any) -> Any:
@@ -304,8 +287,7 @@ class Holdfast(SavingInterface):
         state = RequestState(configuration := self._configuration, cookie)
         options = configuration.options
         state.lifecycle.lock = SessionLock(
-            configuration.client.keep_alive, lambda: _lock_policy(options), options.timeout,
-            LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+            configuration.client.keep_alive, lambda: _lock_policy(options), options.timeout)
         return state
 
     def _on_flask_login(self) -> None:

@@ -184,18 +184,6 @@ class Holdfast:
         """
         return self._subscription.watch(_state(connection).lifecycle.id, callback)
 
-    async def end(self, user: object, handle: str) -> bool:
-        """Like `revoke`, but returns only whether the session existed."""
-        return bool(await self.revoke(user, handle))
-
-    async def log_out_everywhere(self, user: object, but: HTTPConnection | None = None) -> int:
-        """Like `logout_everywhere`, but returns only the count."""
-        return (await self.logout_everywhere(user, but)).count
-
-    async def login_failed(self, user: object, request: HTTPConnection | None = None) -> int:
-        """The same as `count_failed_login`."""
-        return await self.count_failed_login(user, request)
-
     async def close(self) -> None:
         """Closes idle connections and drops all revocation callbacks. The middleware calls this at shutdown."""
         self._subscription.close()

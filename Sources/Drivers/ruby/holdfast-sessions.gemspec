@@ -10,7 +10,7 @@ Gem::Specification.new do |spec|
   spec.authors = ['The Holdfast project']
   spec.license = 'Apache-2.0'
   spec.required_ruby_version = '>= 3.1'
-  spec.files = Dir.glob(%w[lib/**/*.rb sig/*.rbs holdfast_rack.rb README.md LICENSE], base: __dir__)
+  spec.files = Dir.glob(%w[lib/**/*.rb sig/*.rbs README.md LICENSE], base: __dir__)
 
   # Rack 3 apps also need rack-session. Rack 2 includes its classes.
   spec.add_dependency 'rack', '>= 2.2', '< 4'

@@ -58,6 +58,7 @@ want_other_clients() {
   [ -d /usr/share/gocode/src/github.com/gomodule/redigo ] || want golang-github-gomodule-redigo-dev
   has_php_components Illuminate/{Session,Redis,Cache,Config,Container} \
     || want php-illuminate-{session,redis,cache,config,container}
+  has_php_components Illuminate || want php-laravel-framework
   has_php_components Symfony/Component/{Cache,HttpFoundation,HttpKernel} \
     || want php-symfony-{cache,http-foundation,http-kernel}
   [ -d /usr/share/nodejs/express ] || want node-express

@@ -2,7 +2,7 @@
 # frozen_string_literal: true
 
 # A page that counts its visitor's visits, with Rack under puma.
-require_relative '../../../Sources/Drivers/ruby/holdfast_rack'
+require_relative '../../../Sources/Drivers/ruby/lib/holdfast/sessions'
 
 use HoldfastSession, socket: ENV.fetch('WEB_SOCKET'), session_namespace: '-', user_key: false
 run(lambda do |env|

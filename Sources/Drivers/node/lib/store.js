@@ -296,20 +296,30 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   }
 
   /** @type {(user: User, handle: string) => Promise<Revocation>} */
-  revoke(user, handle) { return this.#revoke(user, handle); }
+  async revoke(user, handle) {
+    return this.#forgetting(userName(user), () => this.#client.kill(userName(user), handle));
+  }
 
   /** @type {(request: any) => Promise<Revocation>} */
   async logoutOthers(request) {
     await this.#storedID(request);
     const user = request.session && (this.#snapshotOf(request).user ?? userIn(request.session, this.#settings));
-    return this.#revokeAll(user, request);
+    return this.logoutEverywhere(user, request);
   }
 
   /** @type {(user: User, except?: any) => Promise<Revocation>} */
-  logoutEverywhere(user, except) { return this.#revokeAll(user, except); }
+  async logoutEverywhere(user, except) {
+    const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
+    const id = request ? await this.#storedID(request) : except;
+    const name = this.#nameOf(user, request);
+    return this.#forgetting(name, () => this.#client.logOutAll(name, id || undefined));
+  }
 
   /** @type {(user: User, request?: any) => Promise<number>} */
-  countFailedLogin(user, request) { return this.#countFailure(user, request); }
+  async countFailedLogin(user, request) {
+    const name = typeof user === 'object' ? idOf(user) ?? user : user;
+    return this.#client.countFailure(name, request && Visit.of(request).ip);
+  }
 
   /** @type {(callback: (event: import('../index').RevocationEvent) => unknown) => () => void} */
   onRevocation(callback) {
@@ -328,36 +338,6 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     this.#watches.close();
     this.#events.close();
     this.#client.channel.close();
-  }
-
-  // The names and results of earlier releases.
-
-  /** @type {(user: User, handle: string) => Promise<boolean>} */
-  async end(user, handle) { return (await this.#revoke(user, handle)).count === 1; }
-
-  /** @type {(user: User, except?: any) => Promise<number>} */
-  async logOutEverywhere(user, except) { return (await this.#revokeAll(user, except)).count; }
-
-  /** @type {(user: User, request?: any) => Promise<number>} */
-  loginFailed(user, request) { return this.#countFailure(user, request); }
-
-  /** @type {(user: User, handle: string) => Promise<Revocation>} */
-  async #revoke(user, handle) {
-    return this.#forgetting(userName(user), () => this.#client.kill(userName(user), handle));
-  }
-
-  /** @type {(user: User, except?: any) => Promise<Revocation>} */
-  async #revokeAll(user, except) {
-    const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
-    const id = request ? await this.#storedID(request) : except;
-    const name = this.#nameOf(user, request);
-    return this.#forgetting(name, () => this.#client.logOutAll(name, id || undefined));
-  }
-
-  /** @type {(user: User, request?: any) => Promise<number>} */
-  async #countFailure(user, request) {
-    const name = typeof user === 'object' ? idOf(user) ?? user : user;
-    return this.#client.countFailure(name, request && Visit.of(request).ip);
   }
 
   /**

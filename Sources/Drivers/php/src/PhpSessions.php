@@ -36,7 +36,7 @@ final class PhpSessions extends Sessions
         IgnoredOptions::among($parsed, $settings, ['guard', 'count_failed_logins', 'revoke_closed_accounts']);
         IgnoredOptions::ofStockStore($parsed, ['session.save_path' => str_contains(session_save_path(), '://')]);
         parent::__construct(Backends::open($parsed), $parsed);
-        $this->handler = new Handler($this->backend, $parsed, $parsed->requireUserKey(), true);
+        $this->handler = new Handler($this->backend, $parsed, $parsed->requireUserKey());
         ini_set('session.use_strict_mode', '1');
         $parsed->cookieDefaults && Cookie::applyDefaults();
         ResponseGuard::protectEnd($parsed);

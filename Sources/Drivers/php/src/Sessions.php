@@ -148,12 +148,6 @@ abstract class Sessions
         }
     }
 
-    /** The name of `countFailedLogin()` in earlier releases. */
-    public function loginFailed(int|string|object $user): int
-    {
-        return $this->countFailedLogin($user);
-    }
-
     /** Counts a failed login, and returns the user's failures today (UTC). */
     public function countFailedLogin(int|string|object $user): int
     {

@@ -36,14 +36,14 @@ class Client:
         self._databases: dict[int, Any] = {}
         self.subscription = Subscription(self.address, self.run)
 
-    def call(self, *arguments: Any, backend: Any = None) -> Any:
-        """Sends one command, and retries it once if the connection is lost. `backend` replaces `self.redis`."""
+    def call(self, *arguments: Any) -> Any:
+        """Sends one command, and retries it once if the connection is lost."""
         try:
-            return self._execute(arguments, backend)
+            return self._execute(arguments, self.redis)
         except redis.RedisError as error:
             raise_as_own(error)
 
-    def run(self, operation: Operation[T], backend: Any = None) -> T:
+    def run(self, operation: Operation[T]) -> T:
         """Runs an operation to its end and returns its result."""
         failed = None
         try:
@@ -51,7 +51,7 @@ class Client:
             while True:
                 if command.awaited is not None:
                     raise TypeError("In Django and Flask, the fallback hook must not be asynchronous.")
-                target = self._database(command.database) if command.database else backend
+                target = self._database(command.database) if command.database else self.redis
                 try:
                     reply = self._execute(command.arguments, target)
                 except redis.RedisError as error:
@@ -86,7 +86,7 @@ class Client:
         self.subscription.resume_after_fork()
         arguments = namespaces.select(self.address.selector, arguments, self._labels)
         try:
-            return self._send(arguments, self.redis if backend is None else backend)
+            return self._send(arguments, backend)
         except redis.ResponseError as error:
             if not namespaces.is_unsupported(arguments, error):
                 raise

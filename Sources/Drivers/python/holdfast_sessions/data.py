@@ -16,7 +16,7 @@ UserKey = Union[str, Callable[[Mapping[str, Any]], object], Literal[False], None
 
 # Flask and Starlette keep the lifetime of a single session under this key, in seconds.
 LIFETIME_KEY = "_lifetime"
-MISSING = object()
+_MISSING = object()
 
 
 def require_user_key(user_key: object) -> None:
@@ -121,7 +121,7 @@ class DataFormat:
 
     def _member(self, data: Data, key: str) -> object:
         # Encoded values tell 1 from True.
-        return self.dumps({key: data[key]}) if key in data else MISSING
+        return self.dumps({key: data[key]}) if key in data else _MISSING
 
 
 def custom_lifetime(data: Mapping[str, Any]) -> int | None:

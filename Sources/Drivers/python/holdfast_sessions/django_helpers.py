@@ -118,31 +118,6 @@ async def acount_failed_login(user: Any, request: HttpRequest | None = None) -> 
     return int(await sync_to_async(count_failed_login)(user, request))
 
 
-# Names of earlier releases
-
-login_failed, alogin_failed = count_failed_login, acount_failed_login
-
-
-def end(user: Any, handle: str) -> bool:
-    """Like `revoke`, but returns only whether the session existed."""
-    return bool(revoke(user, handle))
-
-
-def log_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
-    """Like `logout_everywhere`, but returns only the count."""
-    return logout_everywhere(user, but).count
-
-
-async def aend(user: Any, handle: str) -> bool:
-    """The asynchronous version of `end`."""
-    return bool(await arevoke(user, handle))
-
-
-async def alog_out_everywhere(user: Any, but: SessionBase | None = None) -> int:
-    """The asynchronous version of `log_out_everywhere`."""
-    return (await alogout_everywhere(user, but)).count
-
-
 # Signal receivers
 
 def on_login_failed(credentials: dict[str, Any], request: HttpRequest | None = None, **_: Any) -> None:

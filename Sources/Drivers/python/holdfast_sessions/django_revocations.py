@@ -91,7 +91,7 @@ def _revoker(options: Options, is_closed: bool) -> Callable[[object, str | None]
 
 def _run_all(options: Options, operations: dict[Change, Operation[T]]) -> dict[Change, T]:
     """Runs the operations concurrently, and returns the results of those that succeed."""
-    client, backend = django_settings.client(options), django_connection.backend()
+    client = django_settings.client(options)
     waiting = deque(operations.items())
     results: dict[Change, T] = {}
 
@@ -100,7 +100,7 @@ def _run_all(options: Options, operations: dict[Change, Operation[T]]) -> dict[C
             while True:
                 change, operation = waiting.popleft()
                 with _logging_errors(change):
-                    results[change] = client.run(operation, backend)
+                    results[change] = client.run(operation)
     threads: list[threading.Thread] = []
     # If the process cannot start a thread, the calling one does the rest.
     with contextlib.suppress(RuntimeError):

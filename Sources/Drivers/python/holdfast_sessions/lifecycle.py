@@ -11,10 +11,8 @@ from . import pending_logins
 from .data import Data
 from .errors import SessionLimitError, logger
 from .operation import Operation
-from .session_writer import MERGES_MAX, SessionWriter, random_id
+from .session_writer import SessionWriter, random_id
 from .users import user_id
-
-__all__ = ["MERGES_MAX", "Lifecycle"]
 
 # Bounds the device entry of a login whose request never saves.
 _PENDING_LOGIN_SECONDS = 600

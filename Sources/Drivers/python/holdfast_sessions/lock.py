@@ -35,22 +35,22 @@ _holders: weakref.WeakValueDictionary[str, SessionLock] = weakref.WeakValueDicti
 class SessionLock:
     def __init__(
         self, keep_alive: Callable[[SessionLock], Callable[[], object]], policy: Callable[[], LockPolicy],
-        timeout: float, ttl: int = LOCK_MILLISECONDS, wait: int = WAIT_MILLISECONDS,
+        timeout: float,
     ) -> None:
-        """`keep_alive` and `timeout`, in seconds, are the client's; `ttl` and `wait` are in milliseconds.
+        """`keep_alive` and `timeout`, in seconds, are the client's.
 
         `policy` is called at the first read, because only then is the request's view known.
         """
         self.is_wanted = False
         self._policy = policy
-        self.extension_seconds = ttl / 1000 / _EXTENSIONS_PER_TTL
+        self.extension_seconds = LOCK_MILLISECONDS / 1000 / _EXTENSIONS_PER_TTL
         self.extensions_max = int(_HOLD_SECONDS_MAX / self.extension_seconds)
         self._keep_alive = keep_alive
         self._stop_extending: Callable[[], object] = lambda: None
-        self._ttl = ttl
+        self._ttl = LOCK_MILLISECONDS
         # The daemon must reply before the connection times out.
-        self._attempt_seconds = min(wait / 1000, timeout * 0.6)
-        self._default_wait = _WAITS * wait / 1000
+        self._attempt_seconds = min(WAIT_MILLISECONDS / 1000, timeout * 0.6)
+        self._default_wait = _WAITS * WAIT_MILLISECONDS / 1000
         self._held: tuple[str, bytes] | None = None
         self._owner: object = None
 

@@ -1,46 +1,87 @@
 <?php
 // SPDX-License-Identifier: Apache-2.0
-// HoldfastSessionHandler of Sources/Drivers behind Laravel's session manager. One manager serves many pages, as
-// in a worker of Octane's.
+// The service provider of Sources/Drivers in a Laravel app. One app serves many pages, as in a worker of Octane's.
 
+use Holdfast\Backend\Backend;
+use Holdfast\Laravel\HoldfastServiceProvider;
+use Holdfast\Sessions;
+use Illuminate\Auth\AuthServiceProvider;
+use Illuminate\Auth\DatabaseUserProvider;
+use Illuminate\Auth\GenericUser;
 use Illuminate\Config\Repository;
 use Illuminate\Container\Container;
-use Illuminate\Session\SessionManager;
+use Illuminate\Cookie\CookieServiceProvider;
+use Illuminate\Foundation\Application;
+use Illuminate\Foundation\Http\Events\RequestHandled;
+use Illuminate\Http\Request;
+use Illuminate\Http\Response;
+use Illuminate\Session\Middleware\StartSession;
+use Illuminate\Session\SessionServiceProvider;
 
 require __DIR__ . '/session.php';
-require __DIR__ . '/../../../../Sources/Drivers/php/HoldfastSessionHandler.php';
-foreach (['Session', 'Config', 'Container'] as $part) {
-    $file = "/usr/share/php/Illuminate/$part/autoload.php";
-    is_file($file) || skip('apt-get install php-illuminate-session');
-    require_once $file;
-}
-extension_loaded('redis') || skip('apt-get install php-cli php-redis: the extension redis is not loaded');
+require __DIR__ . '/../../../../Sources/Drivers/php/autoload.php';
+is_file('/usr/share/php/Illuminate/autoload.php') || skip('apt-get install php-laravel-framework');
+require '/usr/share/php/Illuminate/autoload.php';
 
-function worker(string $socket): SessionManager
+// Every name is a user.
+final class Users extends DatabaseUserProvider
 {
-    $app = new Container();
-    $settings = ['driver' => 'holdfast', 'lifetime' => 10, 'cookie' => 'laravel_session'];
-    $app->instance('config', new Repository(['session' => $settings]));
-    $manager = new SessionManager($app);
-    $renew = fn () => $manager->driver()->setId(null);
-    $manager->extend('holdfast', fn () => new HoldfastSessionHandler($socket, onUnknownID: $renew, namespace: '-', userKey: false));
-    return $manager;
+    public function __construct()
+    {
+    }
+
+    public function retrieveById($identifier): GenericUser
+    {
+        return new GenericUser(['id' => $identifier, 'remember_token' => null]);
+    }
 }
 
-// One page, as the middleware StartSession serves it. Returns the id that its cookie has, and what $work returned.
-function page(SessionManager $worker, ?string $id, callable $work): array
+function worker(string $socket): Application
 {
-    $session = $worker->driver();
+    $app = new Application();
+    $app->instance('request', Request::create('/'));
+    $app->instance('config', new Repository([
+        'session' => [
+            'driver' => 'holdfast', 'lifetime' => 10, 'cookie' => 'laravel_session', 'expire_on_close' => false,
+            'lottery' => [0, 1], 'path' => '/', 'domain' => null, 'secure' => null,
+        ],
+        'auth' => [
+            'defaults' => ['guard' => 'web'],
+            'guards' => ['web' => ['driver' => 'session', 'provider' => 'users']],
+            'providers' => ['users' => ['driver' => 'any']],
+        ],
+        'holdfast' => ['url' => $socket, 'namespace' => '-', 'logger' => 'error_log'],
+    ]));
+    array_map([$app, 'register'], [
+        CookieServiceProvider::class, SessionServiceProvider::class, AuthServiceProvider::class,
+        HoldfastServiceProvider::class,
+    ]);
+    $app->boot();
+    $app['auth']->provider('any', fn () => new Users());
+    return $app;
+}
+
+// One page, served by the middleware StartSession. Returns the session's id afterwards, and what $work returned.
+function page(Application $app, ?string $id, callable $work): array
+{
+    $outer = Container::getInstance();
+    Container::setInstance($app);
+    $session = $app['session']->driver();
     $session->flush();
-    $session->setId($id);
-    $session->start();
-    $result = $work($session);
-    $id = $session->getId();
-    $session->save();
-    return [$id, $result];
+    $app['auth']->forgetGuards();
+    $request = Request::create('/', 'POST', [], ['laravel_session' => $id]);
+    $request->setRouteResolver(fn () => null);
+    $app->instance('request', $request);
+    $response = (new StartSession($app['session']))->handle($request, function () use ($work, $session, &$result) {
+        $result = $work($session);
+        return new Response();
+    });
+    $app['events']->dispatch(new RequestHandled($request, $response));
+    Container::setInstance($outer);
+    return [$session->getId(), $result];
 }
 
-function session(string $socket, string $name): void
+function scenario(string $socket, string $name): void
 {
     [$one, $other] = [worker($socket), worker($socket)];
     [$id] = page($one, null, fn ($session) => $session->put('user', 'ann'));
@@ -49,19 +90,12 @@ function session(string $socket, string $name): void
     check('what another worker wrote', page($one, $id, fn ($session) => $session->get('cart'))[1], 1);
     page($other, $id, fn ($session) => $session->invalidate());
     check('ended by another worker', page($one, $id, fn ($session) => $session->get('user'))[1], null);
-    // Laravel makes a login's new id itself, and its events say whose it is.
-    $logIn = function ($session) use ($name) {
-        $session->migrate(true);
-        $session->getHandler()->belongsTo($name);
-    };
+    $logIn = fn () => auth()->loginUsingId($name);
     [$mine] = page($one, null, fn ($session) => $session->put('a', 1));
     [$mine] = page($one, $mine, $logIn);
-    $devices = fn ($session) => count($session->getHandler()->devices($name));
+    $devices = fn () => count(app(Sessions::class)->devices($name));
     check('devices', page($other, $mine, $devices)[1], 1);
-    [$mine] = page($one, $mine, function ($session) use ($name) {
-        $session->getHandler()->belongsTo($name); // As each page says that knows its user.
-        $session->migrate(true);
-    });
+    [$mine] = page($one, $mine, fn ($session) => $session->migrate(true));
     check('devices with another id', page($other, $mine, $devices)[1], 1);
     [$shared] = page($one, null, fn ($session) => $session->put('a', 1));
     page($one, $shared, function ($session) use ($other, $shared) {
@@ -74,27 +108,23 @@ function session(string $socket, string $name): void
         $session->put('b', 2);
         $session->save();
         page($other, $shared, fn ($session) => $session->put('theirs', 2));
-        $session->put('b', 3); // The last one wins, as with Laravel's own.
+        $session->put('b', 3);
     });
-    check('changed after it was saved', page($other, $shared, fn ($session) => $session->get('b'))[1], 3);
-    try {
-        page($one, $shared, function ($session) use ($other, $shared) {
-            // The lock ends with its connection, as at a restart of the daemon.
-            $backend = (fn () => $this->backend)->call($session->getHandler());
-            (fn () => $this->socket = null)->call((fn () => $this->connection)->call($backend));
-            page($other, $shared, fn ($session) => $session->put('theirs', 3));
-            $session->put('b', 4);
-        });
-    } catch (RuntimeException) {
-    }
-    check('written after a lock was lost', page($other, $shared, fn ($session) => $session->get('theirs'))[1], 3);
-    check('a visitor\'s session', page($one, null, fn ($session) => $session->put('b', 1) ?? $devices($session))[1], 1);
+    $both = fn ($session) => [$session->get('b'), $session->get('theirs')];
+    check('changed after it was saved', page($other, $shared, $both)[1], [3, 2]);
+    page($one, $shared, function ($session) use ($other, $shared) {
+        // The lock ends with its connection, as at a restart of the daemon.
+        (fn () => $this->connection->close())->call(app(Backend::class));
+        page($other, $shared, fn ($session) => $session->put('theirs', 3));
+        $session->put('b', 4);
+    });
+    check('written after a lock was lost', page($other, $shared, $both)[1], [4, 3]);
+    check('a visitor\'s session', page($one, null, fn ($session) => $session->put('b', 1) ?? $devices())[1], 1);
     check('devices beside a visitor', page($other, $mine, $devices)[1], 1);
-    check('all ended', page($other, null, fn ($session) => $session->getHandler()->logOutEverywhere($name))[1], 1);
-    [$mine] = page($one, null, fn ($session) => $logIn($session) ?? $session->put('a', 1));
+    check('all ended', page($other, null, fn () => app(Sessions::class)->logoutEverywhere($name))[1], 1);
+    [$mine] = page($one, null, fn ($session) => [$logIn(), $session->put('a', 1)]);
     [$mine] = page($one, $mine, function ($session) use ($name) {
-        $session->getHandler()->belongsTo($name);
-        $session->getHandler()->logOutEverywhere($name);
+        app(Sessions::class)->logoutEverywhere($name);
         $session->migrate(true);
     });
     check('renewed after a logout elsewhere', page($other, $mine, fn ($session) => $session->get('a'))[1], null);
@@ -105,4 +135,4 @@ function session(string $socket, string $name): void
     check('a planted id', page($one, str_repeat('ab', 20), fn () => null)[0] !== str_repeat('ab', 20), true);
 }
 
-main($argv, phpversion('redis') . ', PHP ' . PHP_VERSION, 'session', fn () => throw new LogicException('no loop'));
+main($argv, Application::VERSION . ', PHP ' . PHP_VERSION, 'scenario', fn () => throw new LogicException('no loop'));

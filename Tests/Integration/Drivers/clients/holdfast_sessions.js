@@ -124,7 +124,7 @@ async function session(path, name) {
   const after = (await begin(login.sessionID)).session;
   assert.deepStrictEqual([login.sessionID !== id, after.last, after.late], [true, 1, undefined], 'after the login');
   assert.strictEqual((await store.devices(name)).length, 1, 'devices');
-  assert.strictEqual(await store.logOutEverywhere(name, login.sessionID), 0, 'all others');
+  assert.strictEqual((await store.logoutEverywhere(name, login.sessionID)).count, 0, 'all others');
   await store.login(late, name); // The answer to the first login was lost.
   assert.deepStrictEqual([late.sessionID !== id, (await store.devices(name)).length], [true, 2], 'a late login');
   assert.strictEqual(late.session.cookie.sameSite, 'lax', 'its cookie is as the settings want it');

@@ -1,10 +1,10 @@
 <?php
 // SPDX-License-Identifier: Apache-2.0
-// HoldfastSessionHandler of Sources/Drivers. Every page is a process's own: a new handler, and what the
+// Holdfast\PhpSessions of Sources/Drivers. Every page is a process's own: a new driver, and what the
 // browser would send back.
 
 require __DIR__ . '/session.php';
-require __DIR__ . '/../../../../Sources/Drivers/php/HoldfastSessionHandler.php';
+require __DIR__ . '/../../../../Sources/Drivers/php/autoload.php';
 if (!extension_loaded('redis')) {
     skip('apt-get install php-cli php-redis: the extension redis is not loaded');
 }
@@ -12,16 +12,19 @@ foreach (['use_strict_mode' => '1', 'use_cookies' => '0', 'use_only_cookies' => 
     ini_set("session.$name", $value);
 }
 
-// One page: $work gets the handler. Returns the session's id afterwards and what $work returned. $proxy: a class that
-// stands between PHP and the handler.
-function page(string $socket, ?string $id, callable $work, ?string $proxy = null): array
+function install(string $socket): Holdfast\PhpSessions
 {
-    $handler = new HoldfastSessionHandler($socket, namespace: '-', userKey: false);
-    session_set_save_handler($proxy === null ? $handler : new $proxy($handler), false);
+    return new Holdfast\PhpSessions(['url' => $socket, 'namespace' => '-', 'user_key' => false]);
+}
+
+// One page: $work gets the driver. Returns the session's id afterwards and what $work returned.
+function page(string $socket, ?string $id, callable $work): array
+{
+    $sessions = install($socket);
     session_id($id ?? '');
     session_start();
     try {
-        $result = $work($handler);
+        $result = $work($sessions);
         $id = session_id();
         session_status() === PHP_SESSION_ACTIVE && session_write_close();
         return [$id, $result];
@@ -56,77 +59,65 @@ function session(string $socket, string $name): void
     $planted = str_repeat('ab', 32);
     check('an unknown id is not adopted', page($socket, $planted, fn () => $_SESSION['x'] = 1)[0] !== $planted, true);
     $user = "user-$name";
-    [$next] = page($socket, $id, function ($handler) use ($user) {
+    [$next] = page($socket, $id, function ($sessions) use ($user) {
         $_SESSION['cart'] = 1;
-        $handler->login($user);
+        $sessions->login($user);
     });
     check('after the login', [$next !== $id, page($socket, $next, fn () => $_SESSION)[1]], [true, ['user' => 'ann', 'cart' => 1]]);
     // A request that was under way keeps its cookie, and changes nothing.
     check('with the old id', page($socket, $id, fn () => $_SESSION['late'] = 1)[0], $id);
     check('not written', $exists($id), false);
-    check('devices', page($socket, $next, fn ($handler) => count($handler->devices($user)))[1], 1);
+    check('devices', page($socket, $next, fn ($sessions) => count($sessions->devices($user)))[1], 1);
     [$last] = page($socket, $next, fn () => session_regenerate_id(true));
     check('with another id', [$exists($next), page($socket, $last, fn () => $_SESSION['cart'])[1]], [false, 1]);
-    check('still the user\'s', page($socket, $last, fn ($handler) => count($handler->devices($user)))[1], 1);
+    check('still the user\'s', page($socket, $last, fn ($sessions) => count($sessions->devices($user)))[1], 1);
     // Who is under way with the old id keeps its cookie.
     check('with an id that was renewed', page($socket, $next, fn () => $_SESSION['late'] = 1)[0], $next);
     check('not written either', $exists($next), false);
-    if (is_file('/usr/share/php/Symfony/Component/HttpFoundation/autoload.php')) {
-        require_once '/usr/share/php/Symfony/Component/HttpFoundation/autoload.php';
-        $proxy = Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy::class;
-        [$last] = page($socket, $last, fn () => session_regenerate_id(true), $proxy);
-        check('still the user\'s with Symfony', page($socket, $last, fn ($handler) => count($handler->devices($user)))[1], 1);
-        $leaving = $redis->rawCommand('SESSION.CREATE', 'a|i:1;', 'USER', "$user-leaving")[0];
-        page($socket, $leaving, function ($handler) {
-            $_SESSION = ['_sf2_attributes' => [], '_sf2_meta' => ['c' => 1]]; // As `invalidate` leaves it.
-            session_regenerate_id(true);
-            $handler->belongsTo(null);
-        }, $proxy);
-        check('nobody\'s after Symfony\'s logout', page($socket, $last, fn ($handler) => $handler->devices("$user-leaving"))[1], []);
-    }
     // Else PHP would give the visitor another id: nobody is logged out by an outage.
-    $handler = new HoldfastSessionHandler('/nowhere.sock', namespace: '-', userKey: false);
-    check('an id in an outage', $handler->validateId($last), true);
+    install("$socket.missing");
+    session_id($last);
     try {
-        check('a page in an outage', $handler->read($last), 'an error');
-    } catch (RedisException) {
+        check('a page in an outage', session_start(), 'an error');
+    } catch (Holdfast\Exception\UnavailableException) {
     }
+    check('the session after an outage', page($socket, $last, fn () => $_SESSION['cart']), [$last, 1]);
     [$visit] = page($socket, $last, function () {
         session_destroy();
         session_start();
         $_SESSION = ['note' => 1];
     });
     check('gone', $exists($last), false);
-    check('nobody\'s after the logout', page($socket, $visit, fn ($handler) => $handler->devices($user))[1], []);
+    check('nobody\'s after the logout', page($socket, $visit, fn ($sessions) => $sessions->devices($user))[1], []);
 
-    [$last] = page($socket, null, function ($handler) use ($user) {
+    [$last] = page($socket, null, function ($sessions) use ($user) {
         $_SESSION['a'] = 1;
-        $handler->login($user);
+        $sessions->login($user);
     });
     [$visit] = page($socket, $last, function () {
         $_SESSION = [];
         session_regenerate_id(true);
         $_SESSION['note'] = 1;
     });
-    check('nobody\'s after another logout', page($socket, $visit, fn ($handler) => $handler->devices($user))[1], []);
+    check('nobody\'s after another logout', page($socket, $visit, fn ($sessions) => $sessions->devices($user))[1], []);
 
-    [$last] = page($socket, null, function ($handler) use ($user) {
+    [$last] = page($socket, null, function ($sessions) use ($user) {
         $_SESSION['a'] = 1;
-        $handler->login($user);
+        $sessions->login($user);
     });
     [$renewed] = page($socket, $last, function () use ($redis, $user) {
         $redis->rawCommand('SESSION.LOGOUTALL', $user);
         session_regenerate_id(true);
     });
     check('renewed after a logout elsewhere', $exists($renewed), false);
-    [$last] = page($socket, null, function ($handler) use ($user) {
+    [$last] = page($socket, null, function ($sessions) use ($user) {
         $_SESSION['a'] = 1;
-        $handler->login($user);
+        $sessions->login($user);
     });
-    [$renewed] = page($socket, $last, function ($handler) use ($redis, $user) {
+    [$renewed] = page($socket, $last, function ($sessions) use ($redis, $user) {
         $redis->rawCommand('SESSION.LOGOUTALL', $user);
         session_regenerate_id(true);
-        $handler->login($user);
+        $sessions->login($user);
     });
     check('a login after a logout elsewhere', page($socket, $renewed, fn () => $_SESSION)[1], ['a' => 1]);
     page($socket, $renewed, fn () => session_destroy());

@@ -91,6 +91,7 @@ def django_browser(socket):
     from django.http import HttpResponse
     from django.test import Client
     from django.urls import path
+    from holdfast_sessions import django_settings
 
     def page(request, name):
         def login():  # As django.contrib.auth.login() does.
@@ -118,8 +119,10 @@ def django_browser(socket):
         def cookie(self):
             return self.client.cookies["sessionid"].value if "sessionid" in self.client.cookies else None
 
-    def outage(is_on, connect=holdfast_django._redis):
-        holdfast_django._redis = NoMaster if is_on else connect
+    client = django_settings.client(django_settings.options())
+
+    def outage(is_on, connection=client.redis):
+        client.redis = NoMaster() if is_on else connection
     return Browser, outage, lambda: holdfast_django.devices(User), f"Django {django.__version__}"
 
 
@@ -268,7 +271,7 @@ def check_last_key_beside_a_write():
 
 def check_lock_that_ends():
     """A page that takes longer than its lock keeps what it has changed, where nobody else has written."""
-    module = sys.modules["holdfast_" + os.environ["DRIVER_FRAMEWORK"]]
+    module = sys.modules["holdfast_sessions.lock"]
     browser, module.LOCK_MILLISECONDS = Browser(), 50
     browser.get("put-a")
     browser.get("long")

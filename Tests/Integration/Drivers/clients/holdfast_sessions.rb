@@ -10,7 +10,7 @@ rescue LoadError
 end
 begin
   require 'rack'
-  require_relative '../../../../Sources/Drivers/ruby/holdfast_rack'
+  require_relative '../../../../Sources/Drivers/ruby/lib/holdfast/sessions'
 rescue LoadError => e
   warn "apt-get install ruby-redis ruby-rack: #{e.message}"
   exit 77

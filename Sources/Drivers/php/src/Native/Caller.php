@@ -30,18 +30,9 @@ final class Caller
     public static function isRotating(): bool
     {
         $frames = self::frames();
-        if (preg_grep('/\\\\Session\\\\(Store|Session)::invalidate$/', $frames)) {
-            return false;
-        }
-        return in_array('session_regenerate_id', $frames, true)
-            ? !empty($_SESSION)
-            : in_array('Illuminate\Session\Store::migrate', $frames, true);
-    }
-
-    /** Whether session_start() calls this package without a framework or another handler in between. */
-    public static function isDirect(): bool
-    {
-        return current(preg_grep('/^Holdfast/', self::frames(), PREG_GREP_INVERT)) === 'session_start';
+        // Symfony's session bridge leaves its empty bags in $_SESSION.
+        return in_array('session_regenerate_id', $frames, true) && !empty($_SESSION)
+            && !preg_grep('/\\\\Session\\\\Session::invalidate$/', $frames);
     }
 
     /** @return list<string> */

@@ -6,7 +6,6 @@ declare(strict_types=1);
 
 namespace Holdfast\Native;
 
-use Closure;
 use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\HoldfastException;
@@ -19,16 +18,14 @@ use Holdfast\Visitor;
 /**
  * Translates the calls of PHP's session extension into the session lifecycle.
  *
- * A rotation moves the stored session to a new id immediately. If the caller then picks another id, as frameworks
- * do, the next write moves the session again. So a session is never re-created, and a revocation is never undone.
+ * A rotation moves the stored session to a new id immediately. So a session is never re-created, and a revocation is
+ * never undone.
  *
  * @internal
  */
 final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \SessionUpdateTimestampHandlerInterface
 {
     private ?Session $session = null;
-    /** Whether PHP's extension drives the handler. Laravel never calls open(). */
-    private bool $isNative = false;
     /** The id that PHP currently uses. */
     private ?string $phpId = null;
     /** An id that is or was stored, and so cannot be given to a new session. */
@@ -55,26 +52,18 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private bool $isAnnouncing = false;
     private bool $hasNewLifetime = false;
 
-    /**
-     * @param ?string $userKey The session key that names the user. Without it, the app calls login() or setOwner().
-     * @param bool $choosesIds False if a framework may replace the ids that this handler generates.
-     */
-    public function __construct(
-        private Backend $backend,
-        private Settings $settings,
-        private ?string $userKey,
-        private bool $choosesIds,
-        private ?Closure $onUnknownId = null,
-    ) {
+    /** @param ?string $userKey The session key that names the user. Without it, the app calls login(). */
+    public function __construct(private Backend $backend, private Settings $settings, private ?string $userKey)
+    {
     }
 
     public function open(string $path, string $name): bool
     {
-        if ($this->choosesIds && !filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL)) {
+        if (!filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL)) {
             // PHP would store a login under an id that the browser chose.
             throw new \LogicException('Holdfast needs session.use_strict_mode. Remove the setting that disables it.');
         }
-        return $this->isNative = true;
+        return true;
     }
 
     // phpcs:ignore PSR1.Methods.CamelCapsMethodName.NotCamelCaps
@@ -124,11 +113,6 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             $this->finish();
             throw $error;
         }
-        if ($this->session->id() === null && $this->onUnknownId !== null) {
-            // Such a framework always sends its cookie, so even a superseded id needs a new session.
-            $this->begin();
-            ($this->onUnknownId)();
-        }
         return $this->session->data();
     }
 
@@ -159,7 +143,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         }
         if (Caller::isRotating()) {
             $session->rotate($this->movedId = Session::generateId());
-            $this->announceNext($this->choosesIds ? $session->id() : null);
+            $this->announceNext($session->id());
         } elseif ($id === $this->phpId || $id === $session->id()) {
             $this->endSession();
             $this->knownUser = $this->owner = $this->storedId = $this->replacement = null;
@@ -216,19 +200,6 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         }
     }
 
-    /** Sets the user of the session that the next write stores under a new id. */
-    public function setOwner(?string $user): void
-    {
-        $this->owner = $user;
-    }
-
-    /** Returns the id under which the caller's id is stored, which differs between a rotation and the next write. */
-    public function storedIdOf(#[\SensitiveParameter] string $id): string
-    {
-        $stored = $this->session?->id();
-        return $stored !== null && $stored !== $this->usedId && $id !== $this->usedId ? $stored : $id;
-    }
-
     public function expireAfter(int $seconds): void
     {
         $this->session()->expireAfter($seconds);
@@ -245,16 +216,15 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     {
         $this->session?->release();
         $this->usedId = $this->knownUser = $this->owner = null;
-        $isOpaque = !$this->isNative || !PhpSerializer::isSupported() || !Caller::isDirect();
         // The app can change the cookie's name until the session starts.
         $this->settings->label ??= new AppLabel('php', [], (string) ini_get('session.name'), $this->settings->url);
-        $format = new NativeFormat($this->userKey, $isOpaque, $this->settings);
+        $format = new NativeFormat($this->userKey, !PhpSerializer::isSupported(), $this->settings);
         $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
         // The app can also change its lifetimes until the session starts.
-        $this->isNative && $this->session->useLifetime(Lifetime::ofPhp($this->settings));
+        $this->session->useLifetime(Lifetime::ofPhp($this->settings));
         // Even a long-lived worker has to close PHP's session before its next request.
-        $this->session->lock->isRenewed = $this->session->lock->isRenewed || $this->isNative;
-        $this->session->lock->isReleasedByPhp = $this->isNative;
+        $this->session->lock->isRenewed = true;
+        $this->session->lock->isReleasedByPhp = true;
         return $this->session;
     }
 
@@ -277,11 +247,11 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     {
         [$session, $this->phpId, $this->createdId] = [$this->session(), $id, null];
         $owner = $this->userKey === null ? $this->owner : $this->userOf($_SESSION, $this->knownUser);
-        if ($this->userKey === null && $this->choosesIds && $_SESSION === [] && !self::isEmpty($session->data())) {
+        if ($this->userKey === null && $_SESSION === [] && !self::isEmpty($session->data())) {
             // Whichever key held the login is gone.
             $owner = $this->owner = null;
         }
-        if ($owner !== $this->knownUser && ($id !== $this->usedId || $this->choosesIds)) {
+        if ($owner !== $this->knownUser) {
             if ($id === $this->usedId) {
                 $owner === null || self::requireHeaders();
                 $this->replacement = [$id, $id = Session::generateId(), self::requestTime()];
@@ -293,10 +263,10 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             $session->rotate($this->movedId = $id, $data);
         }
         if ($session->id() !== null || !self::isEmpty($data)) {
-            $this->isNative && Cookie::carries($id) && $session->followCookie();
+            Cookie::carries($id) && $session->followCookie();
             $session->save($id, $data);
             $this->usedId = $id;
-        } elseif ($this->isNative && headers_sent() && Cookie::carries($id)) {
+        } elseif (headers_sent() && Cookie::carries($id)) {
             // An unknown id would get a new cookie with every page, which could replace that of a concurrent login.
             $session->reserve($id);
         }
@@ -314,7 +284,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     {
         $session = $this->session();
         $session->release();
-        if (!$this->isNative || $this->phpId === null) {
+        if ($this->phpId === null) {
             return;
         }
         $id = $this->storedId = $session->id() ?? ($session->hasFailed() ? $this->storedId : null);

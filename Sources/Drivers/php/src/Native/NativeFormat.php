@@ -17,7 +17,7 @@ final class NativeFormat implements MergingFormat
     /** Apps store these for visitors who are not logged in. As one user, such visitors would evict each other. */
     private const DEFAULT_GUEST_IDS = ['0', '-1'];
 
-    /** @param bool $isOpaque Whether another layer encodes the data, so that it cannot be checked. */
+    /** @param bool $isOpaque Whether the app has chosen a serializer whose data cannot be checked. */
     public function __construct(
         private ?string $userKey,
         private bool $isOpaque = false,

@@ -48,7 +48,7 @@ class Steps
     when 'render' then render(argument)
     when 'user' then warden.user
     when 'devices' then HoldfastSession.devices(warden.user, current: @env).map { _1.merge(userAgent: _1[:user_agent]) }
-    when 'loginFailed' then HoldfastSession.login_failed(argument, @env)
+    when 'loginFailed' then HoldfastSession.count_failed_login(argument, @env)
     else
       act(name, argument, value)
       nil
@@ -65,9 +65,9 @@ class Steps
     when 'rotate' then @request.session_options[:renew] = true
     when 'clear' then session.clear
     when 'expire' then @request.session_options[:expire_after] = argument
-    when 'revoke' then HoldfastSession.end(warden.user, argument)
-    when 'logoutOthers' then HoldfastSession.log_out_everywhere(warden.user, but: @env)
-    when 'logoutEverywhere' then HoldfastSession.log_out_everywhere(argument)
+    when 'revoke' then HoldfastSession.revoke(warden.user, argument)
+    when 'logoutOthers' then HoldfastSession.logout_everywhere(warden.user, but: @env)
+    when 'logoutEverywhere' then HoldfastSession.logout_everywhere(argument)
     when 'gate' then gate(argument)
     when 'fail' then raise 'the fail step'
     end

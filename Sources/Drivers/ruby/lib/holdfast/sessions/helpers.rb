@@ -98,14 +98,6 @@ module Holdfast
         Subscription.for(client).watch(Watch.new(client, env ? visit(env).ids : [session.to_s], callback))
       end
 
-      # The names of earlier releases, with their plain results.
-
-      def end(user, handle) = revoke(user, handle).count.positive?
-
-      def log_out_everywhere(user, but: nil) = logout_everywhere(user, but:).count
-
-      alias login_failed count_failed_login
-
       private
 
       # Controller tests have a session, but no middleware and therefore no visit.

@@ -101,12 +101,12 @@ test('the helpers accept a user object', async (t) => {
   const [user, visitor] = [{ id: unique() }, browser()];
   await visitor.visit(logIn(user));
   await browser().visit((request) => store.login(request, user));
-  assert.deepEqual([await store.loginFailed(user), await store.loginFailed(user.id)], [1, 2]);
+  assert.deepEqual([await store.countFailedLogin(user), await store.countFailedLogin(user.id)], [1, 2]);
   assert.equal(await visitor.read(async (request) => {
     request.user = { id: 'not what serializeUser stored' };
     return (await store.devices(request.user, request)).length;
   }), 2);
-  assert.equal(await store.logOutEverywhere(user), 2);
+  assert.equal((await store.logoutEverywhere(user)).count, 2);
 });
 
 test('a lock is renewed until its request ends', async (t) => {

@@ -37,7 +37,7 @@ for (const isBare of [false, true]) {
       await visitor.visit(put('cart', 7));
       await visitor.visit(logIn(user, { keepSessionInfo }));
       assert.deepEqual(await visitor.read(who), [user, keepSessionInfo ? 7 : null]);
-      assert.equal(await store.logOutEverywhere(user), 1);
+      assert.equal((await store.logoutEverywhere(user)).count, 1);
     }
   });
 
@@ -93,20 +93,20 @@ test('a user can log in again in the request that logs them out everywhere', asy
   const { store, browser } = await site(t);
   const [user, visitor] = [unique(), browser()];
   await visitor.visit(logIn(user));
-  await visitor.visit(async (request) => { await store.logOutEverywhere(user); await logIn(user)(request); });
+  await visitor.visit(async (request) => { await store.logoutEverywhere(user); await logIn(user)(request); });
   assert.deepEqual(await visitor.read(who), [user, null]);
 });
 
-test('logOutEverywhere() spares an id that regenerate() has not stored yet', async (t) => {
+test('logoutEverywhere() spares an id that regenerate() has not stored yet', async (t) => {
   const { store, browser } = await site(t);
   const [user, visitor] = [unique(), browser()];
   await visitor.visit(logIn(user));
   await visitor.visit(async (request) => {
     await rotate(request);
-    await store.logOutEverywhere(user, request.sessionID);
+    await store.logoutEverywhere(user, request.sessionID);
   });
   assert.deepEqual(await visitor.read(who), [user, null]);
-  await assert.rejects(store.logOutEverywhere('*'), TypeError);
+  await assert.rejects(store.logoutEverywhere('*'), TypeError);
 });
 
 test('userFrom turns an assignment into a login with a new id', async (t) => {
@@ -117,7 +117,7 @@ test('userFrom turns an assignment into a login with a new id', async (t) => {
   await visitor.visit(put('userID', user));
   const userID = (request) => request.session.userID;
   assert.deepEqual([await visitor.read(userID), await planted.read(userID)], [user, undefined]);
-  assert.equal(await store.logOutEverywhere(user), 1);
+  assert.equal((await store.logoutEverywhere(user)).count, 1);
 });
 
 test('a rejected login does not store the identity under the old id', async (t) => {
@@ -159,7 +159,7 @@ test('a logout deletes the remember-me cookies, and onRevoke runs before a revoc
     assert.match((await visitor.visit(logOut)).cookies.join(), /^remember=;.*1970[^,]*$/);
   }
   await visitor.visit(logIn(user));
-  await store.logOutEverywhere(user);
+  await store.logoutEverywhere(user);
   assert.deepEqual(counts, [1]);
 });
 
@@ -226,7 +226,7 @@ test('a Passport user that serializes to a string, like an ObjectId, is indexed 
   const user = unique();
   const objectID = { id: Buffer.from(user, 'hex'), toJSON: () => user, toString: () => user };
   for (const serialized of [objectID, { _id: objectID }]) await browser().visit(logIn(serialized));
-  assert.equal(await store.logOutEverywhere(objectID), 2);
+  assert.equal((await store.logoutEverywhere(objectID)).count, 2);
   assert.equal((await browser().visit(logIn({ id: { tenant: 1, number: 7 } }))).status, 200);
 });
 
@@ -237,14 +237,14 @@ test('neither false nor an object without an id names a user', async (t) => {
   await visitor.visit(put('name', false));
   assert.deepEqual(await store.devices('false'), []);
   assert.equal((await visitor.visit(put('name', { id: 7 }))).status, 500);
-  await assert.rejects(store.logOutEverywhere({ no: 7 }), TypeError);
+  await assert.rejects(store.logoutEverywhere({ no: 7 }), TypeError);
   assert.equal(await visitor.read((request) => store.login(request, { no: 7 }).catch(({ name }) => name)), 'TypeError');
 });
 
 test('loginFailed() accepts any name from a form', async (t) => {
   const { store } = await site(t);
   const names = [undefined, '', '*', Object.create(null), unique() + '€'.repeat(300)];
-  assert.deepEqual(await Promise.all(names.map((name) => store.loginFailed(name))), [0, 0, 0, 0, 1]);
+  assert.deepEqual(await Promise.all(names.map((name) => store.countFailedLogin(name))), [0, 0, 0, 0, 1]);
 });
 
 test('the middleware reads the session for a WebSocket upgrade, which has no response', async (t) => {

@@ -28,7 +28,7 @@ test('ESM and CommonJS export the same classes', async () => {
   assert(new Store('memory://', { sessionNamespace: 'shop' }) instanceof session.Store);
 });
 
-test('the entry file of earlier releases loads through a symlink', (t) => {
+test('holdfast-store.js loads through a symlink', (t) => {
   const link = path.join(scratch(t), 'holdfast-store.js');
   fs.symlinkSync(`${HOLDFAST_PROJECT}/Sources/Drivers/node/holdfast-store.js`, link);
   const store = new (require(link)(session))({ sendCommand() {} }, { sessionNamespace: '-', idleSeconds: 900, days: 2 });
@@ -123,8 +123,9 @@ for (const [name, makeClient] of Object.entries(clients)) {
     await visitor.visit((request) => store.login(request, user));
     const devices = await visitor.read((request) => store.devices(user, request));
     assert.deepEqual(devices.map(({ ip, current }) => [ip, current]), [['127.0.0.1', true]]);
-    assert.equal(await store.loginFailed(user), 1);
-    assert.deepEqual([await store.end(user, devices[0].handle), await store.logOutEverywhere(user)], [true, 0]);
+    assert.equal(await store.countFailedLogin(user), 1);
+    assert.deepEqual([await store.revoke(user, devices[0].handle), await store.logoutEverywhere(user)]
+      .map(({ count }) => count), [1, 0]);
   });
 }
 
@@ -150,5 +151,5 @@ test('sessions pass between this store and the released single-file driver', asy
     }), count);
     ({ cookie } = visitor);
   }
-  assert.equal(await sites[1].store.logOutEverywhere(user), 1);
+  assert.equal((await sites[1].store.logoutEverywhere(user)).count, 1);
 });

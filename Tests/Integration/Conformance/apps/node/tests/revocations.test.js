@@ -73,7 +73,7 @@ for (const [name, url] of [['the daemon', APP_URL], ['memory://', 'memory://']])
     const expected = [{ type: 'session', ...empty, handle: devices[0].handle, reason: 'killed' },
       { type: 'user', ...empty, user, except: devices[1].handle }, { type: 'user', ...empty, user }];
     await until(() => expected.every((event) => events.some((each) => JSON.stringify(each) === JSON.stringify(event))));
-    assert.deepEqual([await store.countFailedLogin(user), await store.loginFailed(user)], [1, 2]);
+    assert.deepEqual([await store.countFailedLogin(user), await store.countFailedLogin(user)], [1, 2]);
     assert.equal((await app.browser().visit((request) => store.logoutOthers(request))).status, 500);
   });
 

@@ -150,12 +150,12 @@ runTests([
         MemoryState::reset();
         same(Backend::UNKNOWN, backend(['url' => 'memory://'])->get($id, null));
     },
-    'the entry file loads through a symbolic link, without Composer or extensions' => function (): void {
+    'the autoloader loads through a symbolic link, without Composer or extensions' => function (): void {
         $link = getenv('APP_GATES') . '/link.php';
-        symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/HoldfastSessionHandler.php', $link);
+        symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/autoload.php', $link);
         $code = 'require $argv[1];'
-            . '$handler = new HoldfastSessionHandler($argv[2], namespace: "-", userKey: false);'
-            . 'echo $handler->logOutEverywhere("nobody");';
+            . '$settings = new Holdfast\Settings(["url" => $argv[2], "namespace" => "-"]);'
+            . 'echo Holdfast\Backend\Backends::open($settings)->logoutAll("nobody", null);';
         $command = [PHP_BINARY, '-n', '-r', $code, $link, getenv('APP_URL')];
         same('0', shell_exec(implode(' ', array_map('escapeshellarg', $command))));
     },

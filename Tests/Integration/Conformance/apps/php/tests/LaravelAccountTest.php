@@ -59,14 +59,13 @@ runTests([
             $user = newName();
             $foreign = logIn(worker(['app.key' => str_repeat('f', 32)]), $user);
             $earlier = logIn(worker(['app.key' => $oldKey = str_repeat('o', 32)]), $user);
-            $former = logIn(worker([], Closure::fromCallable('registerFormerHandler')), $user);
             $unlabeled = command('SESSION.CREATE', '', 'USER', $user)[0];
             $site = site($user, ['app.previous_keys' => [$oldKey]]);
             [$current, $phone] = [logIn($site, $user), logIn($site, $user)];
             same(200, $site($current, $change)->status);
-            same([true, $keepsCurrent, false, false, false, false], array_map(
+            same([true, $keepsCurrent, false, false, false], array_map(
                 fn (string $id) => command('SESSION.GET', $id) !== null,
-                [$foreign, $current, $phone, $earlier, $former, $unlabeled]
+                [$foreign, $current, $phone, $earlier, $unlabeled]
             ));
         }
     },
@@ -179,11 +178,9 @@ runTests([
         }
     },
     'a sub-request without a session leaves the lock held' => function (): void {
-        foreach ([null, Closure::fromCallable('registerFormerHandler')] as $boot) {
-            $id = logIn($worker = worker([], $boot), newName());
-            app('router')->get('/api', fn () => '');
-            same([true, false], [$worker($id, fn () => subRequests()[0]() && isLocked($id))->result, isLocked($id)]);
-        }
+        $id = logIn($worker = worker(), newName());
+        app('router')->get('/api', fn () => '');
+        same([true, false], [$worker($id, fn () => subRequests()[0]() && isLocked($id))->result, isLocked($id)]);
     },
     'ignored options are logged' => function (): void {
         $log = new ArrayObject();

@@ -27,29 +27,8 @@ runTests([
     },
     'a request that never saves releases its lock' => function (): void {
         $id = logIn(worker(), newName());
-        foreach ([null, 'registerFormerHandler'] as $setUp) {
-            $worker = worker([], fn (Container $app) => [skipSaving($app), $setUp && $setUp($app)]);
-            same([true, false], [$worker($id, fn () => isLocked($id))->result, isLocked($id)]);
-        }
-    },
-    'sessions move between this driver and the former setup' => function (): void {
-        foreach ([false, true] as $isEncrypted) {
-            $config = ['session.encrypt' => $isEncrypted];
-            $workers = [worker($config), worker($config, Closure::fromCallable('registerFormerHandler'))];
-            foreach ([$workers, array_reverse($workers)] as [$writer, $reader]) {
-                $id = logIn($writer, $user = newName());
-                same([$user, $user], [$reader($id, fn () => Auth::id())->result, command('SESSION.GET', $id)[2]]);
-            }
-        }
-    },
-    'a rotation in the former setup does not undo a logout everywhere' => function (): void {
-        $worker = worker([], Closure::fromCallable('registerFormerHandler'));
-        foreach ([true, false] as $destroys) {
-            $id = $worker(logIn($worker, $user = newName()), fn ($session) => [
-                $session->regenerate($destroys), command('SESSION.LOGOUTALL', $user), Auth::id(),
-            ])->id;
-            same(null, $worker($id, fn () => Auth::id())->result);
-        }
+        $worker = worker([], fn (Container $app) => skipSaving($app));
+        same([true, false], [$worker($id, fn () => isLocked($id))->result, isLocked($id)]);
     },
     'an encrypted session is written only if it changed' => function (): void {
         $id = logIn($worker = worker(['session.encrypt' => true]), $user = newName());
@@ -91,7 +70,7 @@ runTests([
         foreach ([2 => true, 1 => false] as $expected => $counts) {
             $user = newName();
             same([false, $expected], worker(['holdfast.count_failed_logins' => $counts])(null, fn () => [
-                Auth::attempt(['username' => $user]), app(Sessions::class)->loginFailed($user),
+                Auth::attempt(['username' => $user]), app(Sessions::class)->countFailedLogin($user),
             ])->result);
         }
     },
@@ -126,7 +105,7 @@ runTests([
         $user = newName();
         same(2, worker(['holdfast.count_failed_logins' => true])(null, function () use ($user): int {
             event(new Events\Failed('web', new Illuminate\Auth\GenericUser(['id' => new UserId($user)]), []));
-            return app(Sessions::class)->loginFailed($user);
+            return app(Sessions::class)->countFailedLogin($user);
         })->result);
     },
     'concurrent changes are merged by key' => function (): void {

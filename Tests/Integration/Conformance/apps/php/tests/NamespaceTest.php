@@ -26,11 +26,8 @@ function pairs(): iterable
 
 runTests([
     'no driver starts without a namespace' => function (): void {
-        $starts = [fn () => new HoldfastSessionHandler('memory://')];
         foreach ([null, '', false] as $name) {
-            $starts[] = fn () => new PhpSessions(['url' => 'memory://', 'namespace' => $name] + REQUIRED);
-        }
-        foreach ($starts as $start) {
+            $start = fn () => new PhpSessions(['url' => 'memory://', 'namespace' => $name] + REQUIRED);
             same(1, preg_match('/"namespace".*"shop".*"-"/', thrown(InvalidArgumentException::class, $start)));
         }
     },
@@ -87,13 +84,6 @@ runTests([
         foreach ([$key, $row] as $id) {
             same([['a' => 1], null], [newSession($settings)->load($id), command('SESSION.GET', $id)]);
         }
-    },
-    'HoldfastSessionHandler takes a name and a time' => function (): void {
-        $id = command('SESSION.CREATE', 'a|i:1;')[0];
-        $read = fn (?DateTime $since): string => (
-            new HoldfastSessionHandler(getenv('APP_URL'), namespace: 'shop', namespaceSince: $since, userKey: false)
-        )->read($id);
-        same(['', 'a|i:1;'], [$read(null), $read(new DateTime('+1 day'))]);
     },
     'a daemon without namespaces is an error that does not quote the id' => function (): void {
         $id = command('SESSION.CREATE', 'a|i:1;')[0];

@@ -9,9 +9,9 @@ require __DIR__ . '/support.php';
 define('URL', serve(__DIR__ . '/page.php'));
 
 /** Runs code in a page. Returns its status, its body, its last session cookie or null, and all its cookie headers. */
-function page(?string $id, string $code, bool $isFormer = false): object
+function page(?string $id, string $code, bool $isUnbuffered = false): object
 {
-    $body = file_get_contents(URL . ($isFormer ? '/?former' : '/'), false, stream_context_create(['http' => [
+    $body = file_get_contents(URL . ($isUnbuffered ? '/?unbuffered' : '/'), false, stream_context_create(['http' => [
         'method' => 'POST', 'content' => $code, 'ignore_errors' => true,
         'header' => ['Content-Type: text/plain', ...($id === null ? [] : ["Cookie: PHPSESSID=$id"])],
     ]]));
@@ -44,7 +44,7 @@ function loggedIn(string $user): string
 }
 
 runTests([
-    'HoldfastSessionHandler sends no cookie for an empty session' => function (): void {
+    'session_start() sends no cookie for an empty session' => function (): void {
         $response = page(newName(), 'setcookie("other", "1");', true);
         same([null, 'Set-Cookie: other=1'], [$response->id, $response->cookies]);
     },
@@ -56,17 +56,17 @@ runTests([
         [$data, , , $ttl] = command('SESSION.GET', $id);
         same(['a|i:1;', true], [$data, $ttl > 600000]);
     },
-    'HoldfastSessionHandler does not adopt a planted id' => function (): void {
+    'session_start() does not adopt a planted id' => function (): void {
         page($id = newName(), '$_SESSION["a"] = 1;', true);
         same(null, command('SESSION.GET', $id));
     },
     'a rotation does not undo a logout everywhere' => function (): void {
-        foreach ([true, false] as $isFormer) {
+        foreach ([true, false] as $isUnbuffered) {
             foreach (['true', 'false'] as $deletes) {
                 $user = newName();
                 $steps = ["session_regenerate_id($deletes);", "command('SESSION.LOGOUTALL', '$user');"];
                 foreach ([$steps, array_reverse($steps)] as $order) {
-                    $response = page(loggedIn($user), implode($order) . '$_SESSION["a"] = 1;', $isFormer);
+                    $response = page(loggedIn($user), implode($order) . '$_SESSION["a"] = 1;', $isUnbuffered);
                     same([200, null, []], [$response->status, $response->id, command('SESSION.LIST', $user)[1]]);
                 }
             }
@@ -79,23 +79,23 @@ runTests([
         }
     },
     'a failed write fails the request and carries the new id' => function (): void {
-        foreach ([true, false] as $isFormer) {
+        foreach ([true, false] as $isUnbuffered) {
             $old = loggedIn($user = newName());
-            $response = page($old, 'session_regenerate_id(); $_SESSION["a"] = oversized();', $isFormer);
+            $response = page($old, 'session_regenerate_id(); $_SESSION["a"] = oversized();', $isUnbuffered);
             same([500, $user], [$response->status, page($response->id, 'echo $_SESSION["user_id"];')->body]);
         }
         $response = page(null, 'echo "saved"; $_SESSION["a"] = oversized();');
         same([500, false, null], [$response->status, $response->body === 'saved', $response->id]);
     },
-    'HoldfastSessionHandler leaves unreadable data unchanged' => function (): void {
+    'session_start() leaves unreadable data unchanged' => function (): void {
         $id = command('SESSION.CREATE', 'a|broken')[0];
         same(['a|i:1;', 'a|broken'], [
             command('SESSION.GET', page($id, '$_SESSION["a"] = 1;', true)->id)[0], command('SESSION.GET', $id)[0],
         ]);
     },
-    'HoldfastSessionHandler can spare a session that it has just rotated' => function (): void {
+    'logoutOthers() spares a session that has just been rotated' => function (): void {
         [$id, $other] = [loggedIn($user = newName()), loggedIn($user)];
-        $response = page($id, "session_regenerate_id(); \$sessions->logOutEverywhere('$user', session_id());", true);
+        $response = page($id, 'session_regenerate_id(); $sessions->logoutOthers();', true);
         same([$user, null], [command('SESSION.GET', $response->id)[2], command('SESSION.GET', $other)]);
     },
     'setting the user key is a login' => function (): void {
@@ -134,9 +134,9 @@ runTests([
     },
     'a session can be reopened after a rotation' => function (): void {
         $code = 'session_regenerate_id(true); $_SESSION["a"] = 1; session_write_close(); session_start();';
-        foreach ([true, false] as $isFormer) {
+        foreach ([true, false] as $isUnbuffered) {
             foreach ([null, loggedIn(newName())] as $id) {
-                same('1', page($id, $code . 'echo $_SESSION["a"] ?? "lost";', $isFormer)->body);
+                same('1', page($id, $code . 'echo $_SESSION["a"] ?? "lost";', $isUnbuffered)->body);
             }
         }
     },
@@ -148,8 +148,8 @@ runTests([
         same(null, command('SESSION.GET', $id));
     },
     'the label comes from the name of the cookie' => function (): void {
-        foreach ([true, false] as $isFormer) {
-            page(null, '$sessions->login("' . ($user = newName()) . '");', $isFormer);
+        foreach ([true, false] as $isUnbuffered) {
+            page(null, '$sessions->login("' . ($user = newName()) . '");', $isUnbuffered);
             same([label('php', 'PHPSESSID:0')], labelsOf($user));
         }
     },
@@ -179,10 +179,10 @@ runTests([
     },
     'a superseded id can start over' => function (): void {
         $ways = ['session_regenerate_id(true);', 'session_destroy(); session_start();'];
-        foreach ([true, false] as $isFormer) {
+        foreach ([true, false] as $isUnbuffered) {
             foreach ([...$ways, '$_SESSION["b"] = 1; session_regenerate_id(); unset($_SESSION["b"]);'] as $code) {
                 command('SESSION.REGENERATE', $old = loggedIn(newName()), 'GRACE', 0);
-                [$data, , $user] = command('SESSION.GET', page($old, $code . '$_SESSION["a"] = 1;', $isFormer)->id);
+                [$data, , $user] = command('SESSION.GET', page($old, $code . '$_SESSION["a"] = 1;', $isUnbuffered)->id);
                 same(['a|i:1;', null], [$data, $user]);
             }
         }
@@ -222,7 +222,7 @@ runTests([
     },
     'any login name can fail' => function (): void {
         $names = '["", "*", newName() . str_repeat("\xff", 1000)]';
-        same('001', page(null, "foreach ($names as \$name) { echo \$sessions->loginFailed(\$name); }")->body);
+        same('001', page(null, "foreach ($names as \$name) { echo \$sessions->countFailedLogin(\$name); }")->body);
     },
     'a failed request stores all of its changes or none' => function (): void {
         foreach (['true' => 'cart,user_id,pending', 'oversized()' => 'cart'] as $mark => $expected) {
@@ -330,18 +330,12 @@ runTests([
         }
     },
     'the app must say how it logs in' => function (): void {
-        $starts = [
-            fn () => new Holdfast\PhpSessions(['url' => 'memory://', 'namespace' => 'shop']),
-            fn () => new HoldfastSessionHandler('memory://', namespace: 'shop'),
-        ];
-        foreach ($starts as $start) {
-            same(1, preg_match('/"user_key".*\$_SESSION.*false/', thrown(InvalidArgumentException::class, $start)));
-        }
+        $start = fn () => new Holdfast\PhpSessions(['url' => 'memory://', 'namespace' => 'shop']);
+        same(1, preg_match('/"user_key".*\$_SESSION.*false/', thrown(InvalidArgumentException::class, $start)));
     },
-    'HoldfastSessionHandler treats an assignment to its userKey as a login' => function (): void {
+    'without start(), an assignment to the user key is a login too' => function (): void {
         [$old, $user] = [page(null, '$_SESSION["a"] = 1;')->id, newName()];
-        $code = 'session_set_save_handler(new HoldfastSessionHandler($settings["url"], namespace: "-", userKey: "u"));'
-            . "session_start(); \$_SESSION['u'] = '$user';";
+        $code = "new PhpSessions(['user_key' => 'u'] + \$settings); session_start(); \$_SESSION['u'] = '$user';";
         $id = found('PHPSESSID=(\w+)', bare($code, "Cookie: PHPSESSID=$old"));
         same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $id)[2]]);
     },

@@ -18,7 +18,6 @@ use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpFoundation\Session\Session;
-use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 use Symfony\Component\HttpFoundation\StreamedResponse;
 use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
 
@@ -63,19 +62,6 @@ function publicPage(array $settings, array $server = []): Response
         ob_end_clean();
         $_ENV['HOLDFAST'] = $original;
     }
-}
-
-/** Runs the body with Symfony's native storage and HoldfastSessionHandler, as earlier releases did. */
-function former(?string $id, Closure $body): string
-{
-    $handler = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-', userKey: false);
-    $session = new Session(new NativeSessionStorage(['use_cookies' => 0], $handler));
-    session_id($id ?? '');
-    $session->start();
-    $body($session, $handler);
-    $session->save();
-    $_SESSION = [];
-    return $session->getId();
 }
 
 runTests([
@@ -155,17 +141,12 @@ runTests([
         steps($id, ['delete', '_security_other']);
         same([], command('SESSION.LIST', $user)[1]);
     },
-    'sessions move between this driver and the former setup' => function (): void {
-        $id = former(null, fn (Session $session) => $session->set('a', '1'));
+    "a session that Symfony's native storage has encoded is readable" => function (): void {
+        $meta = ['u' => time(), 'c' => time(), 'l' => 0];
+        $data = '_sf2_attributes|' . serialize(['a' => '1']) . '_sf2_meta|' . serialize($meta);
+        $id = command('SESSION.CREATE', $data)[0];
         same(['1', null], steps($id, ['get', 'a'], ['set', 'b', '2'])->results);
-        former($id, fn (Session $session) => same(['a' => '1', 'b' => '2'], $session->all()));
-    },
-    'the former setup logs in, and its rotation does not undo a logout everywhere' => function (): void {
-        [$id, $user] = [former(null, fn (Session $session) => $session->set('a', '1')), newName()];
-        $id = former($id, fn (Session $session, $handler) => [$session->migrate(true), $handler->belongsTo($user)]);
-        same($user, command('SESSION.GET', $id)[2]);
-        $id = former($id, fn (Session $session) => [$session->migrate(true), command('SESSION.LOGOUTALL', $user)]);
-        same(null, command('SESSION.GET', $id));
+        same(['1', '2'], steps($id, ['get', 'a'], ['get', 'b'])->results);
     },
     'a token whose user class no longer exists can be removed' => function (): void {
         $token = serialize(new UsernamePasswordToken(new SymfonyApp\User($user = newName()), 'other', ['ROLE_USER']));

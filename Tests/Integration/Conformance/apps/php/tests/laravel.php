@@ -4,7 +4,6 @@
 
 declare(strict_types=1);
 
-use Illuminate\Auth\Events;
 use Illuminate\Container\Container;
 use Illuminate\Contracts\Http\Kernel;
 use Illuminate\Cookie\Middleware\AddQueuedCookiesToResponse;
@@ -62,23 +61,6 @@ function worker(array $config = [], ?Closure $boot = null): Closure
 function logIn(Closure $worker, string $user): string
 {
     return $worker(null, fn () => Auth::loginUsingId($user))->id;
-}
-
-/** The setup that the manual of earlier releases described. */
-function registerFormerHandler(Container $app): void
-{
-    $app['session']->extend('holdfast', fn () => new HoldfastSessionHandler(
-        getenv('APP_URL'),
-        onUnknownID: fn () => $app['session']->setId(null),
-        namespace: '-',
-        userKey: false,
-    ));
-    $owner = fn (?string $user) => $app['session']->getHandler()->belongsTo($user);
-    $app['events']->listen(
-        [Events\Login::class, Events\Authenticated::class],
-        fn (object $event) => $owner($event->user->getAuthIdentifier())
-    );
-    $app['events']->listen(Events\Logout::class, fn () => $owner(null));
 }
 
 /** Makes the app behave as under Octane, where PHP runs on the command line. */

@@ -11,9 +11,8 @@ require __DIR__ . '/support.php';
 if (isset($_GET['bare'])) {
     // The code starts the session itself.
     $settings = REQUIRED + ['url' => getenv('APP_URL')];
-} elseif (isset($_GET['former'])) {
-    $sessions = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-', userKey: false);
-    session_set_save_handler($sessions, true);
+} elseif (isset($_GET['unbuffered'])) {
+    $sessions = new Holdfast\PhpSessions(REQUIRED + ['url' => getenv('APP_URL')]);
     session_start();
 } else {
     $sessions = Holdfast\PhpSessions::start(REQUIRED + [

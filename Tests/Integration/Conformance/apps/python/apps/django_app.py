@@ -43,7 +43,7 @@ def do(request):
         "render": render,
         "user": lambda: request.user.pk,
         "devices": lambda: common.describe(holdfast_django.devices(request.user, session)),
-        "loginFailed": lambda name: holdfast_django.login_failed(user_model(pk=name), request),
+        "loginFailed": lambda name: holdfast_django.count_failed_login(user_model(pk=name), request),
     }
     actions = {
         "set": session.__setitem__,
@@ -54,9 +54,9 @@ def do(request):
         "rotate": session.cycle_key,
         "clear": session.clear,
         "expire": session.set_expiry,
-        "revoke": lambda handle: holdfast_django.end(request.user, handle),
-        "logoutOthers": lambda: holdfast_django.log_out_everywhere(request.user, but=session),
-        "logoutEverywhere": lambda name: holdfast_django.log_out_everywhere(user_model(pk=name)),
+        "revoke": lambda handle: holdfast_django.revoke(request.user, handle),
+        "logoutOthers": lambda: holdfast_django.logout_everywhere(request.user, but=session),
+        "logoutEverywhere": lambda name: holdfast_django.logout_everywhere(user_model(pk=name)),
         "gate": common.gate,
         "fail": common.fail,
     }

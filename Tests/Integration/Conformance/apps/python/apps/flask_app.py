@@ -59,7 +59,7 @@ QUERIES = {
     "render": lambda key: flask.render_template_string("{{ session.%s }}" % key) or None,
     "user": user_name,
     "devices": lambda: common.describe(holdfast.devices(user_name())),
-    "loginFailed": holdfast.login_failed,
+    "loginFailed": holdfast.count_failed_login,
 }
 ACTIONS = {
     "set": lambda key, value: session.update({key: value}),
@@ -70,9 +70,9 @@ ACTIONS = {
     "rotate": holdfast.rotate,
     "clear": lambda: session.clear(),
     "expire": holdfast.set_lifetime,
-    "revoke": lambda handle: holdfast.end(user_name(), handle),
-    "logoutOthers": lambda: holdfast.log_out_everywhere(user_name(), but_here=True),
-    "logoutEverywhere": holdfast.log_out_everywhere,
+    "revoke": lambda handle: holdfast.revoke(user_name(), handle),
+    "logoutOthers": lambda: holdfast.logout_everywhere(user_name(), but_here=True),
+    "logoutEverywhere": holdfast.logout_everywhere,
     "gate": common.gate,
     "fail": common.fail,
 }

@@ -27,17 +27,17 @@ async def do(request):
         return common.describe(await holdfast.devices(await holdfast.user(request), request))
 
     async def revoke(handle):
-        await holdfast.end(await holdfast.user(request), handle)
+        await holdfast.revoke(await holdfast.user(request), handle)
 
     async def log_out_others():
-        await holdfast.log_out_everywhere(await holdfast.user(request), but=request)
+        await holdfast.logout_everywhere(await holdfast.user(request), but=request)
 
     queries = {
         "get": session.get,
         "render": lambda key: jinja2.Template("{{ request.session.%s }}" % key).render(request=request) or None,
         "user": lambda: holdfast.user(request),
         "devices": devices,
-        "loginFailed": lambda name: holdfast.login_failed(name, request),
+        "loginFailed": lambda name: holdfast.count_failed_login(name, request),
     }
     actions = {
         "set": session.__setitem__,
@@ -50,7 +50,7 @@ async def do(request):
         "expire": lambda seconds: holdfast.set_lifetime(request, seconds),
         "revoke": revoke,
         "logoutOthers": log_out_others,
-        "logoutEverywhere": holdfast.log_out_everywhere,
+        "logoutEverywhere": holdfast.logout_everywhere,
         "gate": lambda name: asyncio.to_thread(common.gate, name),
         "fail": common.fail,
     }

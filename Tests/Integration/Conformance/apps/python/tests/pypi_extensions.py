@@ -79,7 +79,7 @@ class FlaskSecurityTests(unittest.TestCase):
             user = name_of(self.user)
             with self.subTest(user), self.site.app.app_context():
                 self.assertEqual(len(self.site.holdfast.devices(user)), 1)
-                self.assertEqual(self.site.holdfast.log_out_everywhere(user), 1)
+                self.assertEqual(self.site.holdfast.logout_everywhere(user).count, 1)
 
     def test_a_revocation_invalidates_remember_me_cookies_without_a_hook(self):
         site, holdfast = self.site, self.site.holdfast
@@ -103,14 +103,14 @@ class FlaskSecurityTests(unittest.TestCase):
         other = support.create("{}", "USER", self.user.id)
         self.log_in()
         with self.site.app.app_context():
-            self.assertEqual(self.site.holdfast.log_out_everywhere(self.user.get_id()), 1)
+            self.assertEqual(self.site.holdfast.logout_everywhere(self.user.get_id()).count, 1)
         self.assertTrue(support.call("SESSION.GET", other))
 
     def test_an_explicit_login_under_the_primary_key_is_found(self):
         for user in (self.user, self.user.id):
             self.site.text(lambda: self.site.holdfast.login(self.user.id))
             with self.site.app.app_context():
-                self.assertEqual(self.site.holdfast.log_out_everywhere(user), 1)
+                self.assertEqual(self.site.holdfast.logout_everywhere(user).count, 1)
 
 
 class SocketIoTests(unittest.TestCase):

@@ -41,7 +41,7 @@ class FastApiTests(unittest.IsolatedAsyncioTestCase):
             self.assertEqual(await browser.get("/count"), "[null,1]")
             await browser.get(f"/login/{user}")
             self.assertEqual(await browser.get("/count"), f'["{user}",2]')
-            self.assertEqual(await self.holdfast.log_out_everywhere(user), 1)
+            self.assertEqual((await self.holdfast.logout_everywhere(user)).count, 1)
             self.assertEqual(await browser.get("/count"), "[null,1]")
 
     async def test_an_outage_in_a_dependency_gives_503(self):

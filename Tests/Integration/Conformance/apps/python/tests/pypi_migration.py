@@ -42,7 +42,7 @@ class DjangoTests(unittest.TestCase):
                 user = new_user()
                 session_id, key = cached_session(_auth_user_id=str(user.pk), cart=[7])
                 self.assertEqual(Browser(session_id).text(lambda request: request.session["cart"]), "[7]")
-                self.assertEqual((previous.exists(key), holdfast_django.log_out_everywhere(user)), (0, 1))
+                self.assertEqual((previous.exists(key), holdfast_django.logout_everywhere(user).count), (0, 1))
 
     @migrating_from(BUILT_IN)
     def test_a_password_change_bars_the_previous_key_although_another_app_has_the_user_id(self):

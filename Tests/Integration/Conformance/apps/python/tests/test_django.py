@@ -56,9 +56,9 @@ def store(request, **values):
 class LoginTests(unittest.TestCase):
     def test_an_anonymous_user_has_no_sessions(self):
         user = auth.models.AnonymousUser()
-        results = [holdfast_django.devices(user), holdfast_django.end(user, "0" * 24),
-                   holdfast_django.log_out_everywhere(user)]
-        self.assertEqual(results, [[], False, 0])
+        results = [holdfast_django.devices(user), holdfast_django.revoke(user, "0" * 24).count,
+                   holdfast_django.logout_everywhere(user).count]
+        self.assertEqual(results, [[], 0, 0])
 
     def test_the_signal_sees_the_final_id(self):
         seen = []
@@ -98,7 +98,7 @@ class LoginTests(unittest.TestCase):
 
                 def log_in(request, user=user, counts=counts):
                     auth.login(request, user)
-                    counts.extend(map(holdfast_django.log_out_everywhere, (new_user(), user)))
+                    counts.extend(holdfast_django.logout_everywhere(each).count for each in (new_user(), user))
                 self.assertEqual((browser.visit(log_in).status_code, counts), (status, [0, 1]))
                 self.assertEqual((holdfast_django.devices(user), browser.text(lambda request: request.user.pk)),
                                  ([], "None"))
@@ -112,7 +112,7 @@ class LoginTests(unittest.TestCase):
 
                     def log_in(request, user=user):
                         auth.login(request, user)
-                        support.in_thread(lambda: holdfast_django.log_out_everywhere(user))
+                        support.in_thread(lambda: holdfast_django.logout_everywhere(user))
                         with contextlib.suppress(UpdateError):
                             request.session.save()
                     self.assertLess(browser.visit(log_in).status_code, 500)
@@ -255,7 +255,7 @@ class LoginTests(unittest.TestCase):
         with override_settings(HOLDFAST_COUNT_FAILED_LOGINS=True):
             for name in (user.username, user.username, "", "*", "x" * 5000):
                 self.assertIsNone(auth.authenticate(username=name, password="wrong"))
-        self.assertEqual(holdfast_django.login_failed(user), 3)
+        self.assertEqual(holdfast_django.count_failed_login(user), 3)
 
     def test_remember_me_hook_and_cookies(self):
         user, live = new_user(), []
@@ -264,17 +264,17 @@ class LoginTests(unittest.TestCase):
         with override_settings(
                 HOLDFAST_REMEMBER_COOKIES=["remember"],
                 HOLDFAST_INVALIDATE_REMEMBER_TOKENS=lambda user: live.append(len(holdfast_django.devices(user)))):
-            self.assertEqual((holdfast_django.log_out_everywhere(user), live), (1, [1]))
+            self.assertEqual((holdfast_django.logout_everywhere(user).count, live), (1, [1]))
             self.assertEqual(browser.visit(auth.logout).cookies["remember"]["max-age"], 0)
 
     def test_no_user_id_means_all_users(self):
         for user in ("*", "", None):
-            self.assertRaises(ValueError, holdfast_django.log_out_everywhere, user)
+            self.assertRaises(ValueError, holdfast_django.logout_everywhere, user)
 
     def test_a_malformed_handle_revokes_nothing(self):
         user = new_user()
         logged_in(user)
-        self.assertEqual([holdfast_django.end(user, handle) for handle in ("", "é" * 24, "0" * 24)], [False] * 3)
+        self.assertEqual([holdfast_django.revoke(user, handle).count for handle in ("", "é" * 24, "0" * 24)], [0] * 3)
 
 
 class FailedLoginTests(unittest.TestCase):
@@ -558,7 +558,7 @@ class CompatibilityTests(unittest.TestCase):
         support.call("SESSION.DESTROY", revoked.session_key)
         self.assertRaises(UpdateError, revoked.save)
         live.save()
-        self.assertEqual(holdfast_django.log_out_everywhere(user), 1)
+        self.assertEqual(holdfast_django.logout_everywhere(user).count, 1)
 
 
 class AsgiTests(unittest.TestCase):
@@ -571,7 +571,7 @@ class AsgiTests(unittest.TestCase):
         async def log_in(request):
             await request.session.aset("a", 1)
             await auth.alogin(request, user)
-            return await holdfast_django.alog_out_everywhere(user, but=request.session)
+            return (await holdfast_django.alogout_everywhere(user, but=request.session)).count
 
         async def look(request):
             devices = await holdfast_django.adevices(await request.auser(), request.session)
@@ -590,7 +590,7 @@ class AsgiTests(unittest.TestCase):
 
         async def log_in(request):
             await auth.alogin(request, user)
-            return await holdfast_django.alog_out_everywhere(user)
+            return (await holdfast_django.alogout_everywhere(user)).count
         django_site.actions.append(log_in)
         self.assertEqual((asyncio.run(AsyncClient().get("/async")).content, holdfast_django.devices(user)), (b"1", []))
 

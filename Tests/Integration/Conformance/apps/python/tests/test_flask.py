@@ -71,7 +71,7 @@ class SessionTests(unittest.TestCase):
 
         def refill():
             values = dict(session)
-            site.holdfast.log_out_everywhere(user)
+            site.holdfast.logout_everywhere(user)
             session.clear()
             session.update(values)
         site.text(refill)
@@ -252,16 +252,16 @@ class FlaskLoginTests(unittest.TestCase):
         self.assertEqual(site.text(lambda: (flask_login.login_user(self.user), [
             device["current"] for device in site.holdfast.devices(flask_login.current_user)])), "(True, [True])")
         (other := self.site()).text(lambda: flask_login.login_user(self.user))
-        self.assertTrue(site.holdfast.end(self.user, self.handle(other, self.user)))
-        self.assertEqual((site.holdfast.login_failed(self.user), site.holdfast.login_failed(self.user.name)), (1, 2))
-        self.assertEqual(site.holdfast.log_out_everywhere(self.user, but_here=True), 1)
+        self.assertTrue(site.holdfast.revoke(self.user, self.handle(other, self.user)))
+        self.assertEqual([site.holdfast.count_failed_login(each) for each in (self.user, self.user.name)], [1, 2])
+        self.assertEqual(site.holdfast.logout_everywhere(self.user, but_here=True).count, 1)
         self.assertEqual(site.text(lambda: site.holdfast.devices(flask_login.current_user)), "[]")
 
     def test_a_logout_everywhere_revokes_the_requests_own_login(self):
         site = self.site_without_hook(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=False)
         self.assertEqual(site.text(lambda: (
-            flask_login.login_user(self.user), site.holdfast.log_out_everywhere(support.unique()),
-            site.holdfast.log_out_everywhere(self.user), session.update(a=1))), "(True, 0, 1, None)")
+            flask_login.login_user(self.user), site.holdfast.logout_everywhere(support.unique()).count,
+            site.holdfast.logout_everywhere(self.user).count, session.update(a=1))), "(True, 0, 1, None)")
         self.assertEqual((site.holdfast.devices(self.user), self.is_logged_in(site)), ([], False))
 
     def test_another_requests_logout_everywhere_revokes_a_login_in_flight(self):
@@ -272,7 +272,7 @@ class FlaskLoginTests(unittest.TestCase):
                     flask_login.LoginManager(site.app).user_loader(lambda _: self.user)
                     site.text(before)
                     site.text(lambda url=url: (flask_login.login_user(self.user, remember=True), support.in_thread(
-                        lambda: Site(HOLDFAST_URL=url).holdfast.log_out_everywhere(self.user.id))))
+                        lambda: Site(HOLDFAST_URL=url).holdfast.logout_everywhere(self.user.id))))
                     self.assertEqual((site.holdfast.devices(self.user), self.is_logged_in(site)), ([], False))
 
     def test_a_login_that_is_never_saved_leaves_no_device(self):
@@ -294,8 +294,8 @@ class FlaskLoginTests(unittest.TestCase):
             self.assertEqual(site.holdfast.logout_everywhere(self.user), Revocation(2, "pending"))
 
     def test_an_object_without_an_id_is_refused(self):
-        self.assertRaises(TypeError, self.site().holdfast.log_out_everywhere, object())
-        self.assertRaises(TypeError, Site(HOLDFAST_USER_KEY="name").holdfast.log_out_everywhere, self.user)
+        self.assertRaises(TypeError, self.site().holdfast.logout_everywhere, object())
+        self.assertRaises(TypeError, Site(HOLDFAST_USER_KEY="name").holdfast.logout_everywhere, self.user)
 
     def site_without_hook(self, **config):
         site = Site(**config)
@@ -334,7 +334,7 @@ class FlaskLoginTests(unittest.TestCase):
 
     def test_logging_out_others_renews_this_devices_token(self):
         site, other = self.remembered(), self.remembered()
-        site.text(lambda: site.holdfast.log_out_everywhere(self.user.name, but_here=True))
+        site.text(lambda: site.holdfast.logout_everywhere(self.user.name, but_here=True))
         self.assertEqual((self.is_logged_in(site), self.is_logged_in(other)), (True, False))
         self.assertEqual(len(site.holdfast.devices(self.user.name)), 1)
         del site.cookies["session"]

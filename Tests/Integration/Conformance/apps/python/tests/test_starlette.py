@@ -130,7 +130,7 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
         await self.visit(browser, lambda request: self.holdfast.login(request, SimpleUser(name)))
         self.assertEqual(await self.visit(browser, self.holdfast.user), name)
         self.assertEqual(len(await self.holdfast.devices(SimpleUser(name))), 1)
-        self.assertEqual(await self.holdfast.log_out_everywhere(SimpleUser(name)), 1)
+        self.assertEqual((await self.holdfast.logout_everywhere(SimpleUser(name))).count, 1)
 
     async def test_a_slow_request_extends_its_lock(self):
         relay, session_id = support.Relay(self), support.create('{"a":1}')
@@ -179,7 +179,7 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
         browser = self.start(invalidate_remember_tokens=hook, remember_cookies=["remember"])
         browser.cookies["remember"] = "token"
         await self.visit(browser, lambda request: self.holdfast.login(request, user))
-        self.assertEqual((await self.holdfast.log_out_everywhere(user), live), (1, [1]))
+        self.assertEqual(((await self.holdfast.logout_everywhere(user)).count, live), (1, [1]))
         await self.visit(browser, self.holdfast.logout)
         self.assertEqual(browser.cookies, {})
 

@@ -55,7 +55,7 @@ class RackAppTest < Minitest::Test
       browser = log_in(visitor(**options), user: ids[0], admin: ids[1])
       browser.visit { |session| session.options[:renew] = true }
       assert_equal [ids, 2], [users(browser), browser.data.size]
-      assert_equal [1, [nil, nil]], [HoldfastSession.log_out_everywhere(names[revoked]), users(browser)]
+      assert_equal [1, [nil, nil]], [HoldfastSession.logout_everywhere(names[revoked]).count, users(browser)]
     end
   end
 
@@ -64,7 +64,7 @@ class RackAppTest < Minitest::Test
     browser, other = Array.new(2) { log_in(visitor, user: unique, admin:) }
     result = browser.visit do |_, env|
       [HoldfastSession.devices("admin:#{admin}", current: env).count { _1[:current] },
-       HoldfastSession.log_out_everywhere("admin:#{admin}", but: env)]
+       HoldfastSession.logout_everywhere("admin:#{admin}", but: env).count]
     end
     assert_equal [[1, 1], admin, nil], [result.value, users(browser).last, users(other).last]
   end
@@ -83,7 +83,7 @@ class RackAppTest < Minitest::Test
     browser = log_in(visitor, user: unique, admin: admin = unique)
     browser.visit do |session, env|
       session.to_hash
-      HoldfastSession.log_out_everywhere("admin:#{admin}")
+      HoldfastSession.logout_everywhere("admin:#{admin}")
       env['warden'].logout(:user)
     end
     assert_equal [nil, nil], users(browser)
@@ -121,7 +121,7 @@ class RackAppTest < Minitest::Test
     data = JSON.generate('warden.user.user.key' => user, 'warden.user.admin.key' => user)
     browser = Visitor.new(app, HoldfastSession.ask('SESSION.CREATE', data, 'USER', user).first)
     assert_equal [user, user], users(browser)
-    assert_equal [1, [nil, nil]], [HoldfastSession.log_out_everywhere("admin:#{user}"), users(browser)]
+    assert_equal [1, [nil, nil]], [HoldfastSession.logout_everywhere("admin:#{user}").count, users(browser)]
   end
 
   def test_a_devise_model_with_another_name_is_found_by_record_and_by_id
@@ -129,10 +129,10 @@ class RackAppTest < Minitest::Test
     with_devise(member: Mapping.new(Member, false)) do
       [member, member.id, "member:#{member.id}"].each do |user|
         log_in(visitor, member: [member.to_key, 'salt'])
-        assert_equal [1, 1], [HoldfastSession.devices(user).size, HoldfastSession.log_out_everywhere(user)]
+        assert_equal [1, 1], [HoldfastSession.devices(user).size, HoldfastSession.logout_everywhere(user).count]
       end
     end
-    assert_raises(ArgumentError) { HoldfastSession.log_out_everywhere(Object.new) }
+    assert_raises(ArgumentError) { HoldfastSession.logout_everywhere(Object.new) }
   end
 
   def test_an_app_can_keep_the_sessions_of_closed_accounts

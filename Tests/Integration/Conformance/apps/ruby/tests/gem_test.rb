@@ -110,13 +110,6 @@ class GemTest < Minitest::Test
     output
   end
 
-  def test_the_entry_file_of_earlier_releases_loads_through_a_symlink
-    Dir.mktmpdir do |directory|
-      File.symlink("#{PROJECT}/Sources/Drivers/ruby/holdfast_rack.rb", link = "#{directory}/holdfast_rack.rb")
-      assert_equal({ 'n' => 1 }, Visitor.new(app, count_with(link, unique)).data)
-    end
-  end
-
   def test_sessions_pass_between_the_gem_and_the_released_single_file_driver
     source = `git -C '#{PROJECT}' show a90a3d1:config/frameworks/drivers/holdfast_rack.rb 2>/dev/null`
     skip 'this checkout has no Git history' if source.empty?

@@ -24,14 +24,14 @@ class RackLinkedLoginsTest < Minitest::Test
       order.each { browser.visit(&logins[_1]) }
       browser.visit { |session| session['a'] = 1 }
       assert_equal names, [browser.user, browser.data['user']]
-      assert_equal [1, {}], [HoldfastSession.log_out_everywhere(names[revoked]), browser.data]
+      assert_equal [1, {}], [HoldfastSession.logout_everywhere(names[revoked]).count, browser.data]
     end
   end
 
   def test_a_helper_login_does_not_undo_the_revocation_of_a_warden_login
     browser = logged_in(user = unique)
     browser.visit do |_, env|
-      HoldfastSession.log_out_everywhere(env['warden'].user)
+      HoldfastSession.logout_everywhere(env['warden'].user)
       HoldfastSession.login(env, unique)
     end
     assert_equal [nil, []], [browser.user, HoldfastSession.devices(user)]
@@ -50,7 +50,7 @@ class RackLinkedLoginsTest < Minitest::Test
      ->(_, env) { env['warden'].set_user(admin, scope: :admin) }].each do |page|
       browser = log_in(visitor, user: user = unique, admin:)
       losing_to_a_rotation(browser, &page)
-      assert_equal [[user, admin], 1], [users(browser), HoldfastSession.log_out_everywhere("admin:#{admin}")]
+      assert_equal [[user, admin], 1], [users(browser), HoldfastSession.logout_everywhere("admin:#{admin}").count]
     end
   end
 
@@ -80,7 +80,7 @@ class RackLinkedLoginsTest < Minitest::Test
       names = [unique, unique]
       data = { 'warden.user.user.key' => names[0], 'warden.user.admin.key' => names[1] }
       HoldfastSession.ask('SET', "old:#{id.private_id}", Marshal.dump(data), 'EX', 600)
-      HoldfastSession.log_out_everywhere("admin:#{names[1]}") if is_revoked
+      HoldfastSession.logout_everywhere("admin:#{names[1]}") if is_revoked
       assert_equal is_revoked ? [nil, nil] : names, users(Visitor.new(migrating, id.public_id))
     end
   end

@@ -27,7 +27,7 @@ class RackStoreTest < Minitest::Test
     former_id = browser.id
     browser.visit('test.status' => 500) do |session, env|
       session.options[:renew] = true
-      HoldfastSession.log_out_everywhere(user, but: env)
+      HoldfastSession.logout_everywhere(user, but: env)
     end
     refute_equal former_id, browser.id
     assert_equal user, browser.user
@@ -54,7 +54,7 @@ class RackStoreTest < Minitest::Test
     { [:user, [[id], 'salt']] => id, [:admin, [[id], 'salt']] => "admin:#{id}", [:default, ['User', id]] => id,
       [:default, { id: }] => id }.each do |(scope, value), name|
       visitor.visit { |_, env| env['warden'].set_user(value, scope:) }
-      assert_equal 1, HoldfastSession.log_out_everywhere(name), value
+      assert_equal 1, HoldfastSession.logout_everywhere(name).count, value
     end
   end
 
@@ -63,7 +63,7 @@ class RackStoreTest < Minitest::Test
     browser = visitor
     browser.visit { |_, env| env['warden'].set_user(unique) && HoldfastSession.login(env, user) }
     browser.visit { |session| session['a'] = 1 }
-    assert_equal 1, HoldfastSession.log_out_everywhere(user)
+    assert_equal 1, HoldfastSession.logout_everywhere(user).count
   end
 
   def test_user_from_turns_an_assignment_into_a_login
@@ -73,14 +73,14 @@ class RackStoreTest < Minitest::Test
     planted = browser.copy
     browser.visit { |session| session[:user_id] = user }
     assert_equal [{ 'a' => 1, 'user_id' => user }, {}], [browser.data, planted.data]
-    assert_equal 1, HoldfastSession.log_out_everywhere(user)
+    assert_equal 1, HoldfastSession.logout_everywhere(user).count
   end
 
   def test_a_user_can_log_in_again_in_the_request_that_logs_them_out_everywhere
     user = unique
     browser = logged_in(user)
     browser.visit do |_, env|
-      HoldfastSession.log_out_everywhere(env['warden'].user)
+      HoldfastSession.logout_everywhere(env['warden'].user)
       env['warden'].set_user(user)
     end
     assert_equal user, browser.user
@@ -90,7 +90,7 @@ class RackStoreTest < Minitest::Test
     user = unique
     browser = logged_in(user)
     browser.visit do |_, env|
-      HoldfastSession.log_out_everywhere(env['warden'].user)
+      HoldfastSession.logout_everywhere(env['warden'].user)
       env['warden'].set_user(unique, scope: :admin)
     end
     assert_nil browser.user
@@ -126,7 +126,7 @@ class RackStoreTest < Minitest::Test
     result = failing('SESSION.SET') do
       browser.visit do |session, env|
         env['warden'].set_user(user)
-        HoldfastSession.log_out_everywhere(user, but: env)
+        HoldfastSession.logout_everywhere(user, but: env)
         session['a'] = 2
       end
     end
@@ -149,14 +149,14 @@ class RackStoreTest < Minitest::Test
     result = browser.visit({ 'HTTP_COOKIE' => "sid=#{browser.id}; remember=1" }, &:destroy)
     assert_match(/\Aremember=;.*1970/, result.cookies.join)
     logged_in(user, **options)
-    HoldfastSession.log_out_everywhere(user)
+    HoldfastSession.logout_everywhere(user)
     assert_equal [1], counts
   end
 
   def test_wardens_failures_are_counted
     user = unique
     assert_equal 401, visitor(failed_login_user: ->(_) { user }).visit { throw :warden }.status
-    assert_equal 2, HoldfastSession.login_failed(user)
+    assert_equal 2, HoldfastSession.count_failed_login(user)
   end
 
   def test_a_malformed_client_address_is_ignored
@@ -171,7 +171,7 @@ class RackStoreTest < Minitest::Test
 
   def test_login_failed_accepts_any_name_from_a_form
     app
-    assert_equal([0, 0, 0, 1], [nil, '', '*', unique + ('€' * 300)].map { HoldfastSession.login_failed(_1) })
+    assert_equal([0, 0, 0, 1], [nil, '', '*', unique + ('€' * 300)].map { HoldfastSession.count_failed_login(_1) })
   end
 
   def test_false_is_not_a_user

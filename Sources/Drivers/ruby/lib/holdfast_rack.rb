@@ -1,4 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-# frozen_string_literal: true
-
-require_relative 'holdfast/sessions'
