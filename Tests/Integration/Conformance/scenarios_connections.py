@@ -63,17 +63,17 @@ def the_lock_costs_a_save_no_extra_command(site):
 
 
 @scenario(daemon=True)
-def a_daemon_without_the_shortcuts_still_locks(site):
+def an_older_daemon_fails_the_request(site):
     browser = site.browser(site.app(url=site.recorder.path, lock=1, lock_wait=0))
     browser.do(["set", "a", "1"], ["get", "a"])
     try:
         for error in "ERR too many arguments; usage: …", "ERR SESSION.X: argument 4 is not a valid option; allowed: …":
             site.recorder.refusal = lambda command, error=error: error if set(command) & set(SHORTCUTS) else None
-            expect(commands_of(browser, site.recorder, ["append", "a", "2"]),
-                   ["LOCK GET", "LOCK", "GET", "SET UNLOCK", "SET", "UNLOCK NOWAIT", "UNLOCK"], "the commands")
+            response = browser.request(["append", "a", "2"])
+            expect(response.status >= 500, True, "whether the request fails")
     finally:
         site.recorder.refusal = lambda command: None
-    expect(browser.get("a"), "122", "the value")
+    expect(browser.get("a"), "1", "the value")
 
 
 @scenario(daemon=True)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const { Connection } = require('./connection');
-const { HoldfastError, UnavailableError, errorFor, hasCode, isUnknownOption } = require('./errors');
+const { HoldfastError, UnavailableError, errorFor, hasCode } = require('./errors');
 const { MemoryBackend } = require('./memory');
 const { subscribe } = require('./subscription');
 
@@ -57,8 +57,7 @@ class Channel {
       return await this.#attempt(this.#inNamespace(command.map(String)));
     } catch (error) {
       if (retries && hasCode(error, 'CONNECTION')) return this.send(command, false);
-      const isExpected = hasCode(error, ...EXPECTED_CODES) || isUnknownOption(error);
-      if (!isExpected) this.#logFailure(command[0], /** @type {Error} */ (error));
+      if (!hasCode(error, ...EXPECTED_CODES)) this.#logFailure(command[0], /** @type {Error} */ (error));
       throw error;
     }
   }
@@ -111,9 +110,8 @@ class Channel {
     } catch (caught) {
       const error = /** @type {Error & { code?: string }} */ (caught);
       if (error instanceof HoldfastError) throw error;
-      const isNamespaced = command[0] === 'SESSION.IN';
       // Error replies start with a code in capitals. System errors can too, but they have a `code` property.
-      if (!error.code && /^[A-Z]{3,}( |$)/.test(error.message)) throw errorFor(error.message, isNamespaced);
+      if (!error.code && /^[A-Z]{3,}( |$)/.test(error.message)) throw errorFor(error.message);
       throw new UnavailableError(`CONNECTION cannot reach Holdfast (${error.message || error.code}); `
         + 'check the address and that holdfastd is running');
     } finally {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const { parseObject } = require('./data');
-const { HoldfastError, hasCode, ignoreUnstorable, ignoring, isUnknownOption } = require('./errors');
+const { hasCode, ignoreUnstorable, ignoring } = require('./errors');
 
 /** @typedef {Record<string, string | number | boolean | Array<string | number> | undefined>} Options */
 /**
@@ -73,17 +73,10 @@ class Client {
   }
 
   /**
-   * Reads a session without extending it or checking its binding. A daemon without ANYIP checks `ip` instead.
-   * @type {(id: string, options?: Options, ip?: string) => Promise<Stored | Miss>}
+   * Reads a session without extending it or checking its binding.
+   * @type {(id: string, options?: Options) => Promise<Stored | Miss>}
    */
-  async lookUp(id, options, ip) {
-    try {
-      return await this.get(id, { anyip: true, notouch: true, ...options });
-    } catch (error) {
-      if (!isUnknownOption(error)) throw error;
-      return this.get(id, { ip, notouch: true, ...options });
-    }
-  }
+  lookUp(id, options) { return this.get(id, { anyip: true, notouch: true, ...options }); }
 
   /** @type {(text: string, what: string) => import('./data').Data | undefined} */
   decode(text, what) {
@@ -113,14 +106,9 @@ class Client {
    * @type {(id: string, data: string, options: Options, didUnlock: () => void) => Promise<boolean>}
    */
   async setAndUnlock(id, data, options, didUnlock) {
-    try {
-      await this.channel.send(['SESSION.SET', id, data, ...words(options), 'UNLOCK']);
-    } catch (error) {
-      if (isUnknownOption(error)) return this.set(id, data, options);
-      return ignoring('NOSESSION')(error) ?? false;
-    }
-    didUnlock();
-    return true;
+    const isWritten = await this.set(id, data, { ...options, unlock: true });
+    if (isWritten) didUnlock();
+    return isWritten;
   }
 
   /** @type {(id: string, options: Options) => Promise<void>} */
@@ -159,8 +147,7 @@ class Client {
       await this.create(data, { ...options, ifnotrevoked: true }).catch(ignoring('IDTAKEN', 'NOSESSION'));
       return true;
     } catch (error) {
-      if (!isUnknownOption(error)) return ignoreUnstorable(error) ?? false;
-      throw new HoldfastError('ERR the option fallback needs SESSION.CREATE IFNOTREVOKED; upgrade holdfastd');
+      return ignoreUnstorable(error) ?? false;
     }
   }
 
@@ -222,17 +209,10 @@ class Client {
    * Like `lock`, and asks for the session with the options of `get`.
    * @type {(id: string, options: Options, read: Options) => Promise<Grant>}
    */
-  lockAndGet(id, options, read) {
-    return this.lock(id, { ...options, get: true, ...read })
-      .catch((error) => (isUnknownOption(error) ? this.lock(id, options) : Promise.reject(error)));
-  }
+  lockAndGet(id, options, read) { return this.lock(id, { ...options, get: true, ...read }); }
 
   /** @type {(id: string, token: string) => Promise<void>} */
-  async unlock(id, token) {
-    const command = ['SESSION.UNLOCK', id, token];
-    await this.channel.send([...command, 'NOWAIT'])
-      .catch((error) => (isUnknownOption(error) ? this.channel.send(command) : Promise.reject(error)));
-  }
+  async unlock(id, token) { await this.channel.send(['SESSION.UNLOCK', id, token, 'NOWAIT']); }
 }
 
 module.exports = { Client };

@@ -42,13 +42,14 @@ class RememberMeError extends HoldfastError {
 /**
  * Converts an error reply. The client library's own error is dropped, because it can hold the command's arguments.
  * @param {string} reply
- * @param {boolean} [isNamespaced] Whether the command was sent with SESSION.IN.
  */
-function errorFor(reply, isNamespaced = false) {
+function errorFor(reply) {
   if (reply.startsWith('ERR unknown command')) {
-    return new HoldfastError(isNamespaced
-      ? 'ERR the server does not support namespaces; upgrade holdfastd, or connect to it instead of Redis'
-      : 'ERR the server has no session commands; connect to holdfastd instead of Redis');
+    return new HoldfastError(
+      'ERR the server lacks the session commands; connect to holdfastd instead of Redis, or upgrade holdfastd');
+  }
+  if (/^ERR (.*is not a valid option|too many arguments)/.test(reply)) {
+    return new HoldfastError(`ERR the daemon is older than this driver; upgrade holdfastd (${reply})`);
   }
   const [code] = reply.split(' ', 1);
   if (code === 'NOAUTH') return new HoldfastError('NOAUTH Holdfast requires a password; set the password option');
@@ -64,14 +65,6 @@ function errorFor(reply, isNamespaced = false) {
  */
 function hasCode(error, ...codes) {
   return error instanceof HoldfastError && codes.includes(error.code);
-}
-
-/**
- * Whether the daemon is too old for one of a command's options.
- * @param {unknown} error
- */
-function isUnknownOption(error) {
-  return hasCode(error, 'ERR') && /is not a valid option|^ERR too many arguments/.test(error.message);
 }
 
 /**
@@ -97,5 +90,5 @@ function ignoring(...codes) {
 
 module.exports = {
   HoldfastError, RememberMeError, SessionBusyError, SessionLimitError, UnavailableError, errorFor, hasCode,
-  ignoreUnstorable, ignoring, isUnknownOption,
+  ignoreUnstorable, ignoring,
 };

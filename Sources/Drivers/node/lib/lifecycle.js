@@ -335,7 +335,7 @@ class Lifecycle {
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
       const isWritten = await set(data, { version }).catch(ignoring('CONFLICT'));
       if (isWritten !== undefined) return isWritten;
-      const stored = await this.#client.lookUp(id, {}, visit?.ip);
+      const stored = await this.#client.lookUp(id);
       const isReadable = typeof stored === 'object' && parseObject(stored.data);
       if (isReadable) this.#checkOverwrite(visit, text, snapshot.text, stored.data);
       if (!isReadable || token || !visit?.expectsLock) {

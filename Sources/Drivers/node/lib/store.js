@@ -330,8 +330,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @type {(target: any, callback: () => unknown) => () => void} */
   watch(target, callback) {
     requireCallback(callback);
-    if (typeof target === 'string') return this.#watches.add(target, undefined, callback);
-    return this.#watches.add(target.sessionID ?? '', Visit.of(target).ip, callback);
+    return this.#watches.add(typeof target === 'string' ? target : target.sessionID ?? '', callback);
   }
 
   close() {

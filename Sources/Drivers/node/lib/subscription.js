@@ -48,7 +48,7 @@ function subscribe(settings, channel, receive) {
       stop();
       timer = setTimeout(connect, RECONNECT_MILLISECONDS * (0.5 + Math.random()));
       timer.unref();
-      const { message } = errorFor(reason.message, Boolean(selector));
+      const { message } = errorFor(reason.message);
       if (isSubscribed || message === loggedFailure) return;
       loggedFailure = message;
       channel.log(`cannot subscribe to revocation events on ${connection.name}, retrying: ${message}`);

@@ -4,7 +4,6 @@
 /**
  * @typedef {object} Watch
  * @property {string} id
- * @property {string | undefined} ip For a daemon that cannot skip the binding check.
  * @property {Set<() => unknown>} callbacks
  * @property {string[]} keys The watch's entries in the index.
  * @property {number} failures Consecutive failed reads.
@@ -42,10 +41,10 @@ class Watches {
     this.#events = events;
   }
 
-  /** @type {(id: string, ip: string | undefined, callback: () => unknown) => () => void} */
-  add(id, ip, callback) {
+  /** @type {(id: string, callback: () => unknown) => () => void} */
+  add(id, callback) {
     this.#stopListening ??= this.#events.listen((event) => this.#check(this.#affectedBy(event)));
-    const watch = this.#byID.get(id) ?? { id, ip, callbacks: new Set(), keys: [], failures: 0 };
+    const watch = this.#byID.get(id) ?? { id, callbacks: new Set(), keys: [], failures: 0 };
     if (!this.#byID.has(id)) this.#file(watch, [UNREAD]);
     this.#byID.set(id, watch);
     // The same function can be registered twice.
@@ -84,7 +83,7 @@ class Watches {
    */
   async #read(watch) {
     this.#readCount += 1;
-    const stored = await this.#client.lookUp(watch.id, { full: true }, watch.ip).catch(() => 'failed');
+    const stored = await this.#client.lookUp(watch.id, { full: true }).catch(() => 'failed');
     this.#readCount -= 1;
     if (this.#byID.get(watch.id) === watch) this.#settle(watch, stored);
     this.#check([]);
@@ -93,7 +92,7 @@ class Watches {
   /** @type {(watch: Watch, stored: import('./client').Stored | string | undefined) => void} */
   #settle(watch, stored) {
     // No further event marks the end of a replaced id's grace period.
-    if (typeof stored === 'object' ? stored.isReplaced : stored !== 'failed' && stored !== 'bound') {
+    if (typeof stored === 'object' ? stored.isReplaced : stored !== 'failed') {
       this.#remove(watch);
       for (const callback of watch.callbacks) this.#events.call(callback);
       return;
@@ -102,8 +101,6 @@ class Watches {
       watch.handle = stored.handle;
       this.#file(watch, [`handle ${stored.handle}`, ...(stored.user ? [`user ${stored.user}`] : [])]);
     }
-    // An older daemon tells only that a bound session exists, so the periodic read has to do.
-    if (stored === 'bound') this.#file(watch, []);
     watch.failures = stored === 'failed' ? watch.failures + 1 : 0;
     const delay = watch.failures > 0 ? RETRY_MILLISECONDS * 2 ** watch.failures : Infinity;
     clearTimeout(watch.timer);

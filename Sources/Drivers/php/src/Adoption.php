@@ -10,7 +10,6 @@ use Closure;
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\UnavailableException;
-use Holdfast\Exception\UnsupportedException;
 
 /**
  * Moves sessions from a previous store into Holdfast, under their own ids.
@@ -161,14 +160,10 @@ final class Adoption
      */
     private function link(LinkedLogins $linked, array $users): bool
     {
-        try {
-            foreach ($users as $user) {
-                if (!$linked->adopt($user, ($this->options)($user))) {
-                    return false;
-                }
+        foreach ($users as $user) {
+            if (!$linked->adopt($user, ($this->options)($user))) {
+                return false;
             }
-        } catch (UnsupportedException) {
-            // An older daemon can still import a Redis key. The first save then links these logins.
         }
         return true;
     }

@@ -7,7 +7,6 @@ declare(strict_types=1);
 namespace Holdfast;
 
 use Holdfast\Backend\Backend;
-use Holdfast\Exception\UnsupportedException;
 
 /**
  * An automatic revocation that spares other apps cannot leave the user's logout marker. It logs out a marker user
@@ -46,12 +45,8 @@ final class AppLogouts
     /** Only an adoption reveals a logout marker. */
     private function isRevoked(string $name): bool
     {
-        try {
-            $options = ['USER' => [$name], 'IDLE' => [1], 'ABSOLUTE' => [1]];
-            return !$this->backend->adopt(Session::generateId(), 'probe', $options);
-        } catch (UnsupportedException) {
-            return false;
-        }
+        $options = ['USER' => [$name], 'IDLE' => [1], 'ABSOLUTE' => [1]];
+        return !$this->backend->adopt(Session::generateId(), 'probe', $options);
     }
 
     private static function markerUser(string $label, string $user): string

@@ -12,7 +12,7 @@ from typing import Any
 
 import redis
 
-from .errors import error_code, is_unknown_option
+from .errors import error_code
 from .operation import Operation, send
 
 
@@ -54,6 +54,5 @@ def _find_revoked(labels: Sequence[str], user: str) -> Operation[str | None]:
         except redis.ResponseError as error:
             if error_code(error) == "NOSESSION":
                 return name
-            if not is_unknown_option(error):
-                raise
+            raise
     return None

@@ -79,12 +79,7 @@ class AsyncClient:
             if command.arguments[0] == "SESSION.LOCK":
                 return await asyncio.to_thread(shared_memory.execute_command, *arguments)
             return shared_memory.execute_command(*arguments)
-        try:
-            return await self._send(command._replace(arguments=arguments))
-        except redis.ResponseError as error:
-            if not namespaces.is_unsupported(arguments, error):
-                raise
-        raise redis.ResponseError(namespaces.OLD_DAEMON)
+        return await self._send(command._replace(arguments=arguments))
 
     async def _send(self, command: Command) -> Any:
         idle = self._pool(command.database)

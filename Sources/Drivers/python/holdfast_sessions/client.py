@@ -86,15 +86,6 @@ class Client:
         self.subscription.resume_after_fork()
         arguments = namespaces.select(self.address.selector, arguments, self._labels)
         try:
-            return self._send(arguments, backend)
-        except redis.ResponseError as error:
-            if not namespaces.is_unsupported(arguments, error):
-                raise
-        raise redis.ResponseError(namespaces.OLD_DAEMON)
-
-    @staticmethod
-    def _send(arguments: tuple[Any, ...], backend: Any) -> Any:
-        try:
             return backend.execute_command(*arguments)
         except redis.AuthenticationError:
             raise

@@ -66,12 +66,6 @@ def error_code(error: BaseException | None) -> str | None:
     return str(error).partition(" ")[0] if isinstance(error, redis.ResponseError) else None
 
 
-def is_unknown_option(error: BaseException | None) -> bool:
-    """Returns whether the daemon is too old for one of a command's options."""
-    return isinstance(error, redis.ResponseError) and (
-        "is not a valid option" in str(error) or str(error).startswith("too many arguments"))
-
-
 def is_unstorable(error: BaseException | None) -> bool:
     """Returns whether the daemon will never accept a session, because of its size or its user id."""
     return error_code(error) == "TOOBIG" or (isinstance(error, redis.ResponseError) and " user ID " in str(error))

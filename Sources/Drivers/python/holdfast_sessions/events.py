@@ -12,10 +12,10 @@ from typing import Any, Optional, TypedDict
 
 import redis
 
-from . import namespaces
 from .address import PROTOCOL, Address
 from .errors import logger
 from .memory import shared_memory
+from .operation import explain
 
 _CHANNELS = (b"__holdfast__:gap", b"__holdfast__:revocations")
 # How soon a subscription notices that it was closed.
@@ -86,14 +86,11 @@ def _from_daemon(address: Address, stopped: threading.Event) -> Generator[bytes,
 
 def _require_namespaces(connection: Any, selector: str) -> None:
     """An older daemon would accept the subscription and deliver the events of the unnamed namespace."""
-    probe = namespaces.select(selector, ("SESSION.GET", "0" * 40, "NOTOUCH"))
-    connection.send_command(*probe)
+    connection.send_command("SESSION.IN", selector, "SESSION.GET", "0" * 40, "NOTOUCH")
     try:
         connection.read_response()
     except redis.ResponseError as error:
-        if namespaces.is_unsupported(probe, error):
-            raise redis.ResponseError(namespaces.OLD_DAEMON) from None
-        raise
+        raise explain(error) from None
 
 
 def _from_memory(address: Address, stopped: threading.Event) -> Generator[bytes, None, None]:

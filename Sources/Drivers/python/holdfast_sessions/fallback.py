@@ -12,11 +12,10 @@ import redis
 
 from . import app_logouts
 from .data import Data, DataFormat
-from .errors import is_unknown_option, is_unstorable, logger
+from .errors import is_unstorable, logger
 from .operation import SESSION_ID, Command, Operation, fields, send, text
 from .users import user_id
 
-_OLD_DAEMON = "the fallback setting needs SESSION.CREATE IFNOTREVOKED; upgrade holdfastd"
 _REFUSED = "Cannot adopt a session of the fallback store; leaving its record unchanged: %s"
 # For this long, a claimed cookie whose adoption was interrupted can be presented again.
 _CLAIM_SECONDS = 3600
@@ -75,8 +74,6 @@ def adopt(
             "SESSION.CREATE", converted[1], "ID", session_id, *owner,
             "IFNOTREVOKED", *options(found.data), ignore=("IDTAKEN", "NOSESSION")))
     except redis.ResponseError as error:
-        if is_unknown_option(error):
-            raise redis.ResponseError(_OLD_DAEMON) from error
         if not is_unstorable(error):
             raise
         logger.error(_REFUSED, error)

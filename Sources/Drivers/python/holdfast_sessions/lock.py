@@ -12,9 +12,9 @@ from typing import Any
 
 import redis
 
-from .errors import error_code, is_unknown_option, logger
+from .errors import error_code, logger
 from .lock_policy import LockPolicy
-from .operation import Operation, fields, send, send_preferring
+from .operation import Operation, fields, send
 
 LOCK_MILLISECONDS = 30_000
 WAIT_MILLISECONDS = 15_000
@@ -93,8 +93,8 @@ class SessionLock:
                 is_waiting, peeked = True, (yield from peek())
 
     def _request(self, session_id: str, milliseconds: int, read: Sequence[Any]) -> Operation[Any]:
-        reply = yield from send_preferring(
-            read, "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", milliseconds, ignore=("NOSESSION",))
+        reply = yield from send(
+            "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", milliseconds, *read, ignore=("NOSESSION",))
         if not reply:
             return None
         token, _, *session = fields(reply)
@@ -130,7 +130,7 @@ class SessionLock:
                 version = yield from send(*command, "TOKEN", held[1], "UNLOCK")
             except redis.ResponseError as error:
                 # A request that has lost its lock relies on the version.
-                if error_code(error) != "LOCKLOST" and not is_unknown_option(error):
+                if error_code(error) != "LOCKLOST":
                     raise
             else:
                 self._forget()
@@ -141,8 +141,7 @@ class SessionLock:
         """Never fails: a lock that cannot be released expires."""
         if held := self._forget():
             try:
-                yield from send_preferring(
-                    ("NOWAIT",), "SESSION.UNLOCK", *held, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
+                yield from send("SESSION.UNLOCK", *held, "NOWAIT", ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
             except redis.RedisError as error:
                 logger.warning("Cannot release a session lock; it will expire within %d ms: %s", self._ttl, error)
 

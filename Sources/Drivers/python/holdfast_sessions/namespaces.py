@@ -16,7 +16,6 @@ Labels = Callable[[], Iterable[str]]
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 # Selects the sessions of apps without a name.
 UNNAMED = "-"
-OLD_DAEMON = "the namespace setting needs SESSION.IN, which this server lacks; upgrade holdfastd"
 
 
 def unix_seconds(value: object) -> int | None:
@@ -45,11 +44,6 @@ def select(selector: str | None, arguments: tuple[Any, ...], labels: Labels = tu
     if "@" in selector:
         selector = ",".join([selector, *labels()])
     return ("SESSION.IN", selector, name, *words, *arguments[1:])
-
-
-def is_unsupported(arguments: tuple[Any, ...], error: Exception) -> bool:
-    """Returns whether the daemon has no namespaces. Such an error can quote the session id, so never chain it."""
-    return arguments[0] == "SESSION.IN" and str(error).startswith("unknown command")
 
 
 def label(framework: str, secret: object, cookie_name: str, database: str | None) -> str:

@@ -6,16 +6,16 @@ An operation is a generator. It yields each command, and the client sends it the
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Generator, Sequence
+from collections.abc import Awaitable, Generator
 from typing import Any, NamedTuple, TypeVar
 
 import redis
 
 from . import pending_logins
-from .errors import error_code, is_unknown_option
+from .errors import error_code
 
 SESSION_ID = re.compile(r"[!-~]{16,256}")
-_NOT_HOLDFAST = "the server has no session commands; connect to holdfastd instead of Redis"
+_NOT_HOLDFAST = "the server lacks the session commands; connect to holdfastd instead of Redis, or upgrade holdfastd"
 
 
 class Command(NamedTuple):
@@ -39,30 +39,17 @@ def send(*arguments: Any, database: int = 0, ignore: tuple[str, ...] = ()) -> Op
     except redis.ResponseError as error:
         if error_code(error) in ignore:
             return None
-        if str(error).startswith("unknown command"):
-            # Redis quotes the command's arguments, which include the session id.
-            raise redis.ResponseError(_NOT_HOLDFAST) from None
-        raise
+        raise explain(error) from None
 
 
-def send_preferring(options: Sequence[Any], *arguments: Any, ignore: tuple[str, ...] = ()) -> Operation[Any]:
-    """Like `send`, with additional options unless the daemon is too old for them."""
-    try:
-        return (yield from send(*arguments, *options, ignore=ignore))
-    except redis.ResponseError as error:
-        if not options or not is_unknown_option(error):
-            raise
-    return (yield from send(*arguments, ignore=ignore))
-
-
-def get_from_any_address(session_id: str, *options: Any, otherwise: Sequence[str] = ()) -> Operation[Any]:
-    """Reads a session without checking its binding. An older daemon gets the options `otherwise` instead of ANYIP."""
-    try:
-        return (yield from send("SESSION.GET", session_id, "ANYIP", *options))
-    except redis.ResponseError as error:
-        if not is_unknown_option(error):
-            raise
-    return (yield from send("SESSION.GET", session_id, *otherwise, *options))
+def explain(error: redis.ResponseError) -> redis.ResponseError:
+    """Names the cause if the server does not know a command or an option. Other errors are returned unchanged."""
+    if str(error).startswith("unknown command"):
+        # Redis quotes the command's arguments, which include the session id.
+        return redis.ResponseError(_NOT_HOLDFAST)
+    if "is not a valid option" in str(error) or str(error).startswith("too many arguments"):
+        return redis.ResponseError(f"the daemon is older than this driver; upgrade holdfastd ({error})")
+    return error
 
 
 def fields(reply: Any) -> list[Any]:

@@ -9,7 +9,7 @@ import redis
 from . import fallback, superseded
 from .data import Data
 from .errors import error_code, logger
-from .operation import SESSION_ID, Operation, fields, get_from_any_address, send, text
+from .operation import SESSION_ID, Operation, fields, send, text
 from .session_state import SLIDE_SECONDS, SessionState
 
 UNKNOWN_CODES = ("NOSESSION", "BINDMISMATCH")
@@ -117,7 +117,7 @@ class SessionReader(SessionState):
             # A visitor may have sent the id in a body or a token, so only the visitor's other devices are exempt.
             viewer, address = self.viewer(), self.visitor.ip_arguments
             if viewer or not address:
-                reply = yield from get_from_any_address(self.id, *options, otherwise=address)
+                reply = yield from send("SESSION.GET", self.id, "ANYIP", *options)
                 if not address or not reply or text(fields(reply)[2]) == viewer:
                     return reply
         return (yield from send("SESSION.GET", self.id, *options, *self.visitor.ip_arguments))

@@ -10,8 +10,8 @@ from typing import Any, Literal, Optional, TypedDict
 import redis
 
 from . import app_logouts, pending_logins
-from .errors import error_code, is_unknown_option, logger
-from .operation import Operation, fields, get_from_any_address, send, text
+from .errors import error_code, logger
+from .operation import Operation, fields, send, text
 from .visitor import Visitor
 
 _USER_BYTES_MAX = 256
@@ -88,11 +88,7 @@ def revoke(user: object, handle: str) -> Operation[Revocation]:
 def revoke_all(user: object, except_id: str | None, no_wait: bool = False) -> Operation[Revocation]:
     """With `no_wait`, a user without sessions costs no wait for replicas."""
     if no_wait and not except_id:
-        try:
-            return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), "NOWAIT")))
-        except redis.ResponseError as error:
-            if not is_unknown_option(error):
-                raise
+        return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), "NOWAIT")))
     exception = ["EXCEPT", pending_logins.stored_id(except_id)] if except_id else []
     return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))
 
@@ -112,7 +108,7 @@ def revoke_own(
         return (yield from revoke_all(user, except_id, no_wait))
     logger.warning("User %s stays logged in to another app without a namespace. If the apps share their users, give "
                    "them the same HOLDFAST_NAMESPACE, so that a change to an account applies to all of them.", user)
-    kept = (yield from get_from_any_address(except_id, "NOTOUCH", "FULL")) if except_id else None
+    kept = (yield from send("SESSION.GET", except_id, "ANYIP", "NOTOUCH", "FULL")) if except_id else None
     kept_handle = text(fields(kept)[11]) if kept else None
     for handle in own:
         if handle != kept_handle:

@@ -16,7 +16,7 @@ from . import pending_logins
 from .callback import Callback
 from .errors import error_code, is_outage
 from .events import RevocationEvent
-from .operation import SESSION_ID, Operation, fields, get_from_any_address, text
+from .operation import SESSION_ID, Operation, fields, send, text
 
 PERIOD_SECONDS = 60.0
 _RETRY_SECONDS = 1.0
@@ -146,7 +146,7 @@ class Watcher:
 def _read_pending(session_id: str) -> Operation[list[Any] | None]:
     """Like `_read`, for an unsaved login. Its save changes the stored id and the handle, so this returns no fields."""
     try:
-        yield from get_from_any_address(session_id, "NOTOUCH", "REASON")
+        yield from send("SESSION.GET", session_id, "ANYIP", "NOTOUCH", "REASON")
     except redis.ResponseError as error:
         if error_code(error) != "NOSESSION":
             raise
@@ -156,14 +156,9 @@ def _read_pending(session_id: str) -> Operation[list[Any] | None]:
 
 
 def _read(session_id: str) -> Operation[list[Any] | None]:
-    """Returns the session's fields, none if an older daemon withholds them, or None if the session has ended."""
+    """Returns the session's fields, or None if the session has ended."""
     if not SESSION_ID.fullmatch(session_id):
         return None
-    try:
-        reply = yield from get_from_any_address(session_id, "NOTOUCH", "FULL")
-    except redis.ResponseError as error:
-        if error_code(error) != "BINDMISMATCH":
-            raise
-        return []
+    reply = yield from send("SESSION.GET", session_id, "ANYIP", "NOTOUCH", "FULL")
     # In a grace period, the reply is that of the id's successor.
     return fields(reply) if reply and not fields(reply)[4] else None

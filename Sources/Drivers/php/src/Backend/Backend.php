@@ -7,7 +7,6 @@ declare(strict_types=1);
 namespace Holdfast\Backend;
 
 use Holdfast\Exception\HoldfastException;
-use Holdfast\Exception\UnsupportedException;
 use Holdfast\RevocationEvent;
 use Holdfast\Visitor;
 
@@ -114,7 +113,6 @@ interface Backend
      * logged out everywhere.
      *
      * @param array<string, list<string|int>> $options
-     * @throws UnsupportedException if the daemon cannot check that.
      */
     public function adopt(string $id, string $data, array $options): bool;
 }

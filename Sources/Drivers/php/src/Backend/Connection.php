@@ -10,7 +10,6 @@ use Holdfast\Exception\ConnectionException;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
-use Holdfast\Exception\UnsupportedException;
 use Holdfast\Session;
 use Holdfast\Settings;
 
@@ -147,12 +146,13 @@ final class Connection
             $code === 'SESSIONLIMIT' => new SessionLimitException($error->getMessage()),
             // The reply may quote the arguments, which include the session id.
             str_starts_with($error->getMessage(), 'ERR unknown command') => new HoldfastException(
-                $this->selector() === null
-                    ? "ERR unknown command. Check that {$this->address->target} is the address of holdfastd."
-                    : 'The Holdfast setting "namespace" needs a newer daemon. Upgrade holdfastd.'
+                "ERR unknown command. Check that {$this->address->target} is the address of holdfastd, "
+                . 'or upgrade holdfastd.'
             ),
             $code === 'ERR' && preg_match('/is not a valid option|^ERR too many arguments/', $error->getMessage())
-                => new UnsupportedException($error->getMessage()),
+                => new HoldfastException(
+                    "ERR the daemon is older than this driver; upgrade holdfastd ({$error->getMessage()})"
+                ),
             $code === 'NOAUTH', $code === 'WRONGPASS' => new HoldfastException(
                 "$code the password for {$this->address->target} is missing or wrong. "
                 . 'Check the Holdfast settings "url" and "password".'

@@ -7,7 +7,6 @@ declare(strict_types=1);
 namespace Holdfast\Backend;
 
 use Holdfast\Exception\HoldfastException;
-use Holdfast\Exception\UnsupportedException;
 use Holdfast\Visitor;
 
 /** Stores sessions in Holdfast. */
@@ -30,8 +29,8 @@ final class DaemonBackend implements Backend
         bool $ignoresBinding = false,
     ): Record|string {
         $command = ['SESSION.GET', $id, 'REASON', ...($extends ? ['SLIDE', self::SLIDE_SECONDS] : ['NOTOUCH'])];
-        $expected = ['NOSESSION', 'BINDMISMATCH'];
-        $reply = $this->callPreferring($command, $ignoresBinding ? ['ANYIP'] : null, self::address($ip), $expected);
+        $binding = $ignoresBinding ? ['ANYIP'] : self::address($ip);
+        $reply = $this->connection->call([...$command, ...$binding], ['NOSESSION', 'BINDMISMATCH']);
         if ($reply instanceof HoldfastException) {
             return match (true) {
                 str_starts_with($reply->getMessage(), 'NOSESSION regenerated')
@@ -62,13 +61,14 @@ final class DaemonBackend implements Backend
     public function set(#[\SensitiveParameter] string $id, string $data, ?int $version, ?string &$token = null): ?int
     {
         $command = ['SESSION.SET', $id, $data, ...($version === null ? [] : ['VERSION', $version])];
-        $expected = ['NOSESSION'];
-        $reply = $token ? $this->tryCall([...$command, 'TOKEN', $token, 'UNLOCK'], [...$expected, 'LOCKLOST']) : null;
+        $reply = $token
+            ? $this->connection->call([...$command, 'TOKEN', $token, 'UNLOCK'], ['NOSESSION', 'LOCKLOST'])
+            : null;
         if (is_int($reply)) {
             $token = null;
         } elseif ($reply === null || $reply->errorCode() === 'LOCKLOST') {
             // A request that has lost its lock relies on the version.
-            $reply = $this->connection->call($command, $expected);
+            $reply = $this->connection->call($command, ['NOSESSION']);
         }
         return $reply instanceof HoldfastException ? null : $reply;
     }
@@ -103,11 +103,10 @@ final class DaemonBackend implements Backend
     ): string|HoldfastException|null {
         $wait = (int) ceil($waitSeconds * 1000);
         $command = ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'WAIT', $wait, 'SCOPE', 'CONNECTION'];
-        $renewal = $renewalSeconds > 0 ? ['RENEW', 1000 * $renewalSeconds] : null;
+        $renewal = $renewalSeconds > 0 ? ['RENEW', 1000 * $renewalSeconds] : [];
         $expected = ['LOCKBUSY', 'NOSESSION', 'NOMASTER', 'UNCERTAIN', 'UNREPLICATED'];
-        $read = ['GET', 'SLIDE', self::SLIDE_SECONDS, ...self::address($reader?->ip)];
-        $reply = $reader === null ? null : $this->tryCall([...$command, ...$renewal ?? [], ...$read], $expected);
-        $reply ??= $this->callPreferring($command, $renewal, [], $expected);
+        $read = $reader === null ? [] : ['GET', 'SLIDE', self::SLIDE_SECONDS, ...self::address($reader->ip)];
+        $reply = $this->connection->call([...$command, ...$renewal, ...$read], $expected);
         $record = is_array($reply) && isset($reply[2]) ? self::record($reply[2]) : null;
         return is_array($reply) ? $reply[0] : match ($reply->errorCode()) {
             'LOCKBUSY' => null,
@@ -129,8 +128,7 @@ final class DaemonBackend implements Backend
         }
         $reply = null;
         try {
-            $command = ['SESSION.UNLOCK', $id, $token];
-            $reply = $this->callPreferring($command, ['NOWAIT'], [], ['NOSESSION', 'UNREPLICATED']);
+            $reply = $this->connection->call(['SESSION.UNLOCK', $id, $token, 'NOWAIT'], ['NOSESSION', 'UNREPLICATED']);
         } finally {
             // The daemon would otherwise keep renewing the lock for a worker that reuses its connection.
             $reply === 1 || $this->connection->close();
@@ -162,7 +160,7 @@ final class DaemonBackend implements Backend
         bool $noWait = false
     ): int {
         $command = ['SESSION.LOGOUTALL', $user, ...($exceptId === null ? [] : ['EXCEPT', $exceptId])];
-        [$count, $state] = $this->callPreferring($command, $noWait && $exceptId === null ? ['NOWAIT'] : null, [], []);
+        [$count, $state] = $this->connection->call($noWait && $exceptId === null ? [...$command, 'NOWAIT'] : $command);
         return $count;
     }
 
@@ -197,45 +195,8 @@ final class DaemonBackend implements Backend
     public function adopt(#[\SensitiveParameter] string $id, #[\SensitiveParameter] string $data, array $options): bool
     {
         $command = ['SESSION.CREATE', $data, 'ID', $id, 'IFNOTREVOKED', ...self::flatten($options)];
-        try {
-            $reply = $this->connection->call($command, ['IDTAKEN', 'NOSESSION']);
-        } catch (UnsupportedException) {
-            throw new UnsupportedException('The Holdfast setting "fallback" needs a newer daemon. Upgrade holdfastd.');
-        }
+        $reply = $this->connection->call($command, ['IDTAKEN', 'NOSESSION']);
         return is_array($reply) || $reply->errorCode() === 'IDTAKEN' && $this->connection->wasRetried;
-    }
-
-    /**
-     * Sends a command with the preferred options, or with the others if there are none or the daemon is too old.
-     *
-     * @param list<string|int> $command
-     * @param ?list<string|int> $preferred
-     * @param list<string|int> $others
-     * @param list<string> $expected
-     */
-    private function callPreferring(
-        #[\SensitiveParameter] array $command,
-        ?array $preferred,
-        array $others,
-        array $expected
-    ): mixed {
-        $reply = $preferred === null ? null : $this->tryCall([...$command, ...$preferred], $expected);
-        return $reply ?? $this->connection->call([...$command, ...$others], $expected);
-    }
-
-    /**
-     * Returns null if the daemon is too old for the command, whose own reply must never be nil.
-     *
-     * @param list<string|int> $command
-     * @param list<string> $expected
-     */
-    private function tryCall(#[\SensitiveParameter] array $command, array $expected): mixed
-    {
-        try {
-            return $this->connection->call($command, $expected);
-        } catch (UnsupportedException) {
-            return null;
-        }
     }
 
     /** @param list<mixed> $reply */

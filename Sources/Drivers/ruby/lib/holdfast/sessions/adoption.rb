@@ -33,9 +33,9 @@ module Holdfast
       def store(**attributes)
         links = @other_users.to_h { |user| [user, link_id(user)] }
         created = link(links, **attributes)
-        data = created && links.any? ? @data.merge(Payload::LOGINS_KEY => links) : @data
+        data = links.any? ? @data.merge(Payload::LOGINS_KEY => links) : @data
         result = @logouts.guard(@id, @user) { |owner| yield JSON.generate(data), owner }
-        discard(created.to_a)
+        discard(created)
         result
       rescue Error => e
         unstorable?(e) ? discard(links.values) : raise
@@ -53,15 +53,13 @@ module Holdfast
       # Concurrent requests must arrive at the same links.
       def link_id(user) = Digest::SHA256.hexdigest(JSON.generate(['link', @id, user]))
 
-      # Returns the ids that this request created. With an older daemon it returns nil, and the first save links them.
+      # Returns the ids that this request created.
       def link(links, idle:, **attributes)
         idle = LinkedLogins.outlasting(idle)
         links.filter_map do |user, id|
           result = @logouts.guard(id, user) { @client.adopt(LinkedLogins::DATA, id:, user: _1, idle:, **attributes) }
           id if result == :created
         end
-      rescue UnknownOptionError
-        nil
       end
     end
   end

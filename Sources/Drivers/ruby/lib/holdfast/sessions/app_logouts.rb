@@ -38,8 +38,6 @@ module Holdfast
       # Only an adoption reveals a logout marker. The daemon stores this fixed id once in 30 days.
       def revoked?(marker)
         @client.adopt('probe', id: marker, user: marker, idle: 1, absolute: 1) == :revoked
-      rescue UnknownOptionError
-        false
       end
     end
   end

@@ -31,17 +31,12 @@ module Holdfast
         prefix = ['SESSION.IN', labeled_selector] if settings.selector && name.match?(/\ASESSION\.(?!IN\z)/)
         reply = @backend.call([*prefix, *command.map(&:to_s)])
         flatten(reply, keeps_names: !name.match?(/\ASESSION\.(?!LOGIN|STATS)/))
-      rescue Redis::CommandError => e
-        raise unless prefix && e.message.start_with?('ERR unknown command')
-
-        # The reply can quote the session id.
-        raise Error, 'ERR the server does not support namespaces; upgrade holdfastd', cause: nil
       end
 
       # Like Connection#subscribe, for this client's namespace.
       def subscribe(&)
         # This fails on an older daemon, which would accept the subscription and send the unnamed namespace's events.
-        ask('SESSION.GET', UNUSED_ID, 'NOTOUCH') if settings.selector
+        call('SESSION.GET', UNUSED_ID, notouch: true, is_logged: false) if settings.selector
         @backend.subscribe(*settings.selector, &)
       end
 
@@ -57,12 +52,8 @@ module Holdfast
         :superseded if e.message.start_with?('NOSESSION regenerated') && age < SUPERSEDED_MILLISECONDS
       end
 
-      # Like `get`, outside the session's own request. Only an older daemon checks the binding, against `ip`.
-      def look_up(id, ip: nil, **options)
-        get(id, anyip: true, notouch: true, **options)
-      rescue UnknownOptionError
-        get(id, ip:, notouch: true, **options)
-      end
+      # Like `get`, outside the session's own request: it neither extends the session nor checks its binding.
+      def look_up(id, **options) = get(id, anyip: true, notouch: true, **options)
 
       # Why the id has no session, such as "evicted". Returns nil if it has one.
       def cause_of_end(id, ip:)
@@ -122,8 +113,6 @@ module Holdfast
         raise ArgumentError, 'holdfast-sessions: * is not a valid user name' if user.to_s == '*'
 
         Revocation.new(*call('SESSION.LOGOUTALL', user, except:, nowait: (true if nowait && !except)).first(2))
-      rescue UnknownOptionError
-        nowait ? log_out_all(user, except:) : raise
       end
 
       # The name comes from a login form, so it can be anything.
@@ -140,8 +129,6 @@ module Holdfast
         token, _, session = ignoring('NOSESSION') { call('SESSION.LOCK', id, **options, is_logged: false) }
         yield stored(session) if session
         token
-      rescue UnknownOptionError
-        read ? lock(id, wait_seconds) : raise
       end
 
       def log_failure(command, error) = settings.log("#{command} failed on #{settings.name}: #{error.message}")
@@ -154,10 +141,8 @@ module Holdfast
       end
 
       # Never fails: the error is logged, and the lock expires by its TTL.
-      def unlock(id, token, nowait: true)
-        call('SESSION.UNLOCK', id, token, nowait:)
-      rescue UnknownOptionError
-        unlock(id, token, nowait: nil) if nowait
+      def unlock(id, token)
+        call('SESSION.UNLOCK', id, token, nowait: true)
       rescue Error
         nil
       end
@@ -174,13 +159,11 @@ module Holdfast
         ask(*command, *words)
       rescue Redis::BaseError, *Connection::NETWORK_ERRORS, *tls_errors => e
         error = translate(e)
-        log_failure(command[0], error) if is_logged && !expected?(error)
+        log_failure(command[0], error) if is_logged && !EXPECTED_CODES.include?(error.code)
         raise error, cause: nil
       end
 
       def tls_errors = defined?(OpenSSL::SSL::SSLError) ? [OpenSSL::SSL::SSLError] : []
-
-      def expected?(error) = EXPECTED_CODES.include?(error.code) || error.is_a?(UnknownOptionError)
 
       def translate(error)
         case error

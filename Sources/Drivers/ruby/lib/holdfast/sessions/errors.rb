@@ -11,10 +11,12 @@ module Holdfast
       def self.for(reply)
         case reply
         when /\AERR unknown command/
-          Error.new('ERR the server has no session commands; connect to holdfastd instead of Redis')
+          Error.new('ERR the server lacks the session commands; connect to holdfastd instead of Redis, or upgrade ' \
+                    'holdfastd')
         when /\ANOAUTH/, /\AERR Protocol error.* before AUTH/
           Error.new('NOAUTH Holdfast requires a password; set the password option')
-        when /\AERR (.*is not a valid option|too many arguments)/ then UnknownOptionError.new(reply)
+        when /\AERR (.*is not a valid option|too many arguments)/
+          Error.new("ERR the daemon is older than this driver; upgrade holdfastd (#{reply})")
         when /\ASESSIONLIMIT/ then SessionLimitError.new(reply)
         when /\ALOCK(BUSY|LOST)/ then SessionBusyError.new(reply)
         else (OUTAGE_CODES.include?(reply[/\A\w+/]) ? UnavailableError : Error).new(reply)
@@ -30,9 +32,6 @@ module Holdfast
 
     # Another request held the session's lock for too long, or changed the same key while this one had no lock.
     class SessionBusyError < UnavailableError; end
-
-    # The daemon is too old for one of a command's options.
-    class UnknownOptionError < Error; end
 
     # A login was rejected because the user has too many sessions.
     class SessionLimitError < Error; end

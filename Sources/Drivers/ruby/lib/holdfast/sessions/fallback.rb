@@ -23,7 +23,7 @@ module Holdfast
         adoption = prepare(id, found.fetch(:data), found[:user])
         return id unless adoption && Array(found[:logins]).all? { |login| claim(login, id) }
 
-        result = adoption.store(**attributes) { |text, owner| create(text, id:, user: owner, **attributes) } or return
+        result = adoption.store(**attributes) { |text, user| @client.adopt(text, id:, user:, **attributes) } or return
         @hook.delete(cookie, request) if @hook.respond_to?(:delete)
         id unless result == :revoked
       end
@@ -40,18 +40,11 @@ module Holdfast
       # once in 30 days, and the claim's data lets concurrent requests with the same cookie recognize it.
       def claim(login, id)
         claim_id, claimant = [['claim', login], ['claimant', id]].map { Digest::SHA256.hexdigest(JSON.generate(_1)) }
-        return true if create(claimant, id: claim_id, idle: CLAIM_SECONDS, absolute: CLAIM_SECONDS) == :created
+        result = @client.adopt(claimant, id: claim_id, idle: CLAIM_SECONDS, absolute: CLAIM_SECONDS)
+        return true if result == :created
 
         stored = @client.get(claim_id, notouch: true)
         stored.is_a?(Client::Stored) && stored.data == claimant
-      end
-
-      def create(text, **options)
-        @client.adopt(text, **options)
-      rescue UnknownOptionError
-        message = 'ERR this holdfastd is too old for the option fallback; upgrade it'
-        @client.settings.log(message)
-        raise Error, message
       end
     end
   end

@@ -59,11 +59,9 @@ module Holdfast
         Thread.new { renew }
       end
 
-      # Like Client#set, and releases the lock if it can. `release` must still follow.
+      # Like Client#set, and releases the lock unless that fails. `release` must still follow.
       def write(id, data, **options)
         @client.set(id, data, **options, token:, unlock: true).tap { |version| stop if version }
-      rescue UnknownOptionError
-        @client.set(id, data, **options, token:)
       end
 
       def release

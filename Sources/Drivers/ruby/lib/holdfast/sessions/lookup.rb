@@ -49,7 +49,7 @@ module Holdfast
 
         ip = Origin.ip(@request)
         stored = @client.get(id, ip:, notouch: true)
-        stored == :bound_elsewhere ? other_device(id, ip) : stored
+        stored == :bound_elsewhere ? other_device(id) : stored
       end
 
       # The users of another namespace are different people.
@@ -58,9 +58,9 @@ module Holdfast
         visit && visit.settings.namespace&.name == @client.settings.namespace&.name ? visit.users : []
       end
 
-      def other_device(id, ip)
+      def other_device(id)
         users = current_users
-        stored = @client.look_up(id, ip:) if users.any?
+        stored = @client.look_up(id) if users.any?
         stored.is_a?(Client::Stored) && users.include?(stored.user) ? stored : :bound_elsewhere
       end
     end

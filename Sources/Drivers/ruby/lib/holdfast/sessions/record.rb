@@ -84,8 +84,8 @@ module Holdfast
 
       # Releases the lock if it succeeds. The version stays, because Holdfast may have merged changes that this request
       # has not seen.
-      def write(text, ip:)
-        return saved(text, @version).tap { unlock unless @keeps_lock } if merge(text, ip)
+      def write(text)
+        return saved(text, @version).tap { unlock unless @keeps_lock } if merge(text)
 
         if @has_former_data
           @client.settings.log("a request's changes were not stored, because the session's id changed while it waited")
@@ -136,7 +136,7 @@ module Holdfast
 
       # The daemon's merge reports no overwrite, so a change is first compared with the stored data. Returns false if
       # the session is gone.
-      def merge(text, ip)
+      def merge(text)
         version = @version
         data = text
         HoldfastSession::MERGES_MAX.times do
@@ -144,7 +144,7 @@ module Holdfast
         rescue Error => e
           raise unless e.code == 'CONFLICT'
 
-          stored = @client.look_up(id, ip:)
+          stored = @client.look_up(id)
           is_readable = stored.is_a?(Client::Stored) && Payload.parse(stored.data)
           check_overwrite(text, stored) if is_readable
           return set(text, version: @version, merge: @text) unless is_readable && lacks_lock?

@@ -356,7 +356,7 @@ module Holdfast
           @record.regenerate(@new_id.call, text || @record.text, ip:)
         elsif text && text != @record.text
           renew_lifetimes if new_lifetime? || cut_short?
-          @record.write(text, ip:)
+          @record.write(text)
         end
       end
 

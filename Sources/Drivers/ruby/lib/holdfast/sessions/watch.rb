@@ -19,8 +19,6 @@ module Holdfast
       # Returns the handles and users whose events can affect the session, or nil if it has ended.
       def read
         main = client.look_up(@id, full: true)
-        # Only an older daemon checks the binding here, and it publishes no events.
-        return [] if main == :bound_elsewhere
         # The end of a replaced id's grace period causes no event.
         return unless main.is_a?(Client::Stored) && main.id.nil?
 

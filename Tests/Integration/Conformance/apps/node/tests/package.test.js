@@ -63,10 +63,11 @@ test('replies are decoded only when they are complete', () => {
   assert.deepEqual(decode(bytes), { value: ['a', [-7, null, null], 'b', 'ü\r\n'], end: bytes.length });
 });
 
-test('a server that is not holdfastd is reported without the session id', async (t) => {
+test('a server that is not holdfastd, or too old, is reported without the session id', async (t) => {
   const id = unique();
   for (const [reply, cause] of [['HTTP/1.1 400 Bad Request\r\n', /not RESP/],
-    [`-ERR unknown command 'SESSION.GET', with args beginning with: '${id}'\r\n`, /connect to holdfastd/]]) {
+    [`-ERR unknown command 'SESSION.GET', with args beginning with: '${id}'\r\n`, /connect to holdfastd/],
+    ['-ERR SESSION.GET: argument 2 is not a valid option; allowed: IP\r\n', /older than this driver; upgrade/]]) {
     const url = path.join(path.relative('.', scratch(t)), 's');
     const server = net.createServer((socket) => socket.on('error', () => {}).once('data', () => socket.end(reply)));
     await once(server.listen(url), 'listening');

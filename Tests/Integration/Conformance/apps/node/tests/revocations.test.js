@@ -206,20 +206,6 @@ test('watches keep a limited number of reads in flight', async (t) => {
   assert.equal(peak, 32);
 });
 
-test('on a daemon without ANYIP, a bound session is not taken to have ended', async (t) => {
-  const { store, watch, publish, reads, ended, logs } = await scripted(t,
-    (command, send) => send(command.map((word) => (word === 'ANYIP' ? 'UNKNOWN' : word))));
-  const app = await site(t, { bind: 'enforce' });
-  const [byID, byRequest] = [await device(app), await device(app)];
-  watch(byID);
-  store.watch({ sessionID: byRequest.id, ip: '127.0.0.1' }, () => ended.push(byRequest.id));
-  await until(() => reads.length === 4);
-  await app.store.logoutEverywhere(byRequest.user);
-  await publish({ type: 'user', user: byRequest.user });
-  await until(() => ended.length > 0);
-  assert.deepEqual([ended, logs], [[byRequest.id], []]);
-});
-
 test('a refused subscription is logged once and retried, and close() ends it', async (t) => {
   const { store, state, sockets, logs, events } = await scripted(t);
   state.refusal = '-NOAUTH Authentication required.\r\n';

@@ -188,17 +188,6 @@ runTests([
         thrown(HoldfastException::class, fn () => $backend->create(newName(), 'a|i:1;', TIMES));
         same('kept', file_get_contents("$directory/other"));
     },
-    'an older daemon still locks and looks up' => function (): void {
-        withServer(olderDaemon(), function (string $path): void {
-            [$session, $lookup] = [newSession(['url' => $path]), newSession(['url' => $path])];
-            $session->lock->isRenewed = $lookup->isLookup = $lookup->ignoresBinding = true;
-            same(['a' => 1], $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]));
-            same(true, isLocked($id));
-            // The relay serves one connection at a time.
-            unset($session);
-            same(['a' => 1], $lookup->load($id));
-        });
-    },
     'a lock that could not be released ends with its connection' => function (): void {
         $refuse = fn (string $request) => str_contains($request, 'UNLOCK') ? "-OVERLOADED try again\r\n" : null;
         withServer(relay($refuse), function (string $path): void {

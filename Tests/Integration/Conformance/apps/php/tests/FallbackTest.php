@@ -5,7 +5,6 @@
 declare(strict_types=1);
 
 use Holdfast\Exception\HoldfastException;
-use Holdfast\Exception\UnsupportedException;
 use Holdfast\Fallback;
 use Holdfast\Settings;
 
@@ -88,8 +87,8 @@ runTests([
     'an older daemon gives a clear error and deletes nothing' => function (): void {
         withServer(olderDaemon(), function (string $path): void {
             $store = fallback($rows = [$id = newName() => dataOf(newName())]);
-            $message = thrown(UnsupportedException::class, fn () => load($store, $id, ['url' => $path]));
-            same([true, $rows], [str_contains($message, '"fallback"'), $store->rows]);
+            $message = thrown(HoldfastException::class, fn () => load($store, $id, ['url' => $path]));
+            same([true, $rows], [str_contains($message, 'upgrade holdfastd'), $store->rows]);
         });
     },
     'a fallback needs a fixed date in the past' => function (): void {

@@ -95,7 +95,7 @@ runTests([
             withServer(relay($refuse), function (string $path) use ($id, $use, $stop): void {
                 $app = backend(['url' => $path, 'namespace' => 'shop', 'logger' => $stop]);
                 $message = thrown(HoldfastException::class, fn () => $use($app));
-                same([true, false], [str_contains($message, 'Upgrade holdfastd'), str_contains($message, $id)]);
+                same([true, false], [str_contains($message, 'upgrade holdfastd'), str_contains($message, $id)]);
             });
         }
     },

@@ -152,7 +152,7 @@ function unconfirmed(string $name): Closure
 
 function olderDaemon(): Closure
 {
-    return relay(fn (string $request) => preg_match('/\n(ANYIP|RENEW)\r|SESSION.CREATE.*IFNOTREVOKED/s', $request)
+    return relay(fn (string $request) => preg_match('/SESSION.CREATE.*IFNOTREVOKED/s', $request)
         ? "-ERR SESSION.X: argument 3 is not a valid option; allowed: IP\r\n"
         : null);
 }

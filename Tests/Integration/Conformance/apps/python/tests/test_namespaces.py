@@ -6,6 +6,7 @@ import itertools
 import json
 import queue
 import time
+import traceback
 import unittest
 from datetime import date, datetime, timezone
 
@@ -100,7 +101,8 @@ class NamespaceTests(unittest.TestCase):
             for run in (run_blocking, run_async):
                 with self.assertRaisesRegex(redis.ResponseError, "upgrade holdfastd") as raised:
                     run(options, "SESSION.GET", session_id)
-                self.assertIsNone(raised.exception.__context__)
+                error = raised.exception
+                self.assertNotIn(session_id, "".join(traceback.format_exception(type(error), error, None)))
             subscription = Client(options).subscription
             self.addCleanup(subscription.close)
             subscription.on_revocation(print)

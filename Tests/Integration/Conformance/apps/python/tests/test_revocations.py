@@ -9,7 +9,6 @@ import threading
 import unittest
 from unittest import mock
 
-import redis
 import support
 
 from holdfast_sessions import events, subscription, watcher
@@ -180,19 +179,6 @@ class WatchTests(Case):
         self.event(type="missed")
         self.assert_ends(revoked)
         self.watch_and_read()
-
-    def test_a_daemon_without_anyip(self):
-        self.start()
-        execute = self.client.redis.execute_command
-
-        def reject(*arguments):
-            if "ANYIP" in arguments:
-                raise redis.ResponseError("SESSION.GET: argument 2 is not a valid option; allowed: IP, NOTOUCH")
-            return execute(*arguments)
-        self.client.redis.execute_command = reject
-        self.watch_and_read(session_id := self.create("USER", support.unique(), "BIND", "127.0.0.2")[0])
-        support.call("SESSION.DESTROY", session_id)
-        self.assert_ends(session_id)
 
     def test_a_child_process_keeps_the_listeners_but_not_the_watches(self):
         self.start()

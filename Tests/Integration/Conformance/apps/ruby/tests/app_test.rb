@@ -244,12 +244,6 @@ class RackAppTest < Minitest::Test
     assert_equal([1, 0], requests.map { store.find_session(_1, id).last.size })
   end
 
-  def test_a_lookup_works_with_an_older_daemon
-    browser = logged_in(unique)
-    store = store_class.new(nil, session_namespace: '-', url: ENV.fetch('APP_URL'), logger: Logger.new(log))
-    assert_equal [1, ''], [with_older_daemon { store.find_session(nil, browser.id).last.size }, log.string]
-  end
-
   def test_revocations_report_their_count_and_state
     user = unique
     browser, = Array.new(4) { logged_in(user) }

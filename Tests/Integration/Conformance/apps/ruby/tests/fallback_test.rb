@@ -109,7 +109,7 @@ class RackFallbackTest < Minitest::Test
   def test_an_older_daemon_is_reported
     browser = old_visitor(logins(unique, unique))
     error = with_older_daemon { assert_raises(Holdfast::Sessions::Error) { browser.data } }
-    assert_includes error.message, 'too old for the option fallback'
+    assert_includes error.message, 'upgrade holdfastd'
   end
 end
 

@@ -90,10 +90,10 @@ module Support
     backend.stub(:call, ->(command) { handler.call(command, -> { original.call(command) }) }, &)
   end
 
-  # Rejects the options that an older daemon lacks.
+  # Rejects an option that an older daemon lacks.
   def with_older_daemon(&)
     intercepting(lambda do |command, send|
-      is_new = command.include?('ANYIP') || (command.first == 'SESSION.CREATE' && command.include?('IFNOTREVOKED'))
+      is_new = command.first == 'SESSION.CREATE' && command.include?('IFNOTREVOKED')
       is_new ? raise(Redis::CommandError, 'ERR SESSION: argument 3 is not a valid option; allowed: IP') : send.call
     end, &)
   end
