@@ -40,8 +40,6 @@ export interface Options {
   url?: string;
   /** A name of the app's own, or `-` to keep the sessions of one existing app that had no name. */
   sessionNamespace: string;
-  /** When an existing app switches to its namespace: a time after the rollout. Text is ISO 8601, and defaults to UTC. */
-  namespaceSince?: Date | string;
   /** A client to use for commands. Revocation events still need `url`. */
   client?: RedisClient;
   /** Overrides the password in `url`. */

@@ -30,8 +30,7 @@ from flask.json.tag import TaggedJSONSerializer
 
 from holdfast_sessions import (
     Device, FallbackSession, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
-    SessionLimitError, flask_fallback, flask_guest_cookie, flask_login_support, flask_users, namespaces, remember_me,
-    users,
+    SessionLimitError, flask_fallback, flask_guest_cookie, flask_login_support, flask_users, remember_me, users,
 )
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, custom_lifetime, require_user_key
@@ -77,11 +76,7 @@ class Holdfast(SavingInterface):
         # The app may set up Flask-Login after this call, so `_check_logins` completes the check.
         if user_key is not None or not flask_login_support.is_installed():
             require_user_key(user_key)
-
-        def labels() -> list[str]:
-            return [namespaces.label("flask", secret, config["SESSION_COOKIE_NAME"], client.address.database)
-                    for secret in (config["SECRET_KEY"], *(config.get("SECRET_KEY_FALLBACKS") or ()))]
-        client: Client = Client(options, labels)
+        client = Client(options)
         warn_of_ignored_settings(app, bool(migrates))
 
         def idle_seconds(data: Data) -> float:
@@ -91,8 +86,7 @@ class Holdfast(SavingInterface):
             lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds,
             user_key or flask_login_support.USER_KEY, flask_login_support.USER_KEY, options.guest_ids)
         self._configurations[app] = Configuration(
-            options, client, data_format, previous_store(app) if migrates else None, lambda: labels()[0],
-            has_user_key=user_key is not None)
+            options, client, data_format, previous_store(app) if migrates else None, has_user_key=user_key is not None)
         self._latest = app
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):

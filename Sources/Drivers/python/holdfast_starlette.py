@@ -33,7 +33,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from holdfast_sessions import (
     ConfigurationError, Device, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
-    SessionLimitError, lock_policy, namespaces, remember_me, users,
+    SessionLimitError, lock_policy, remember_me, users,
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
@@ -89,7 +89,7 @@ class Holdfast:
         self._options = Options(url, **options)
         require_user_key(user_key)
         self._client = AsyncClient(self._options)
-        self._subscription = Client(self._options, lambda: sorted(self._client.labels)).subscription
+        self._subscription = Client(self._options).subscription
         self._lifetime = _seconds(lifetime)
         if self._lifetime < 1:
             raise ConfigurationError("The Holdfast setting lifetime must be at least one second.")
@@ -215,8 +215,6 @@ class SessionMiddleware:
         self._holdfast, self._autoload, self._persistent, self._cookie = holdfast, autoload, persistent, session_cookie
         self._attributes: dict[str, Any] = {
             "path": path, "domain": domain, "secure": https_only, "httponly": True, "samesite": same_site}
-        self._label = namespaces.label("starlette", None, session_cookie, holdfast._client.address.database)
-        holdfast._client.labels.add(self._label)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
@@ -233,7 +231,7 @@ class SessionMiddleware:
         holdfast, request = self._holdfast, HTTPConnection(scope)
         holdfast._subscription.resume_after_fork()
         cookie = request.cookies.get(self._cookie)
-        lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous, lambda: self._label)
+        lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous)
         lifecycle.visitor = _visitor(request)
         scope[_SCOPE_KEY] = RequestState(lifecycle, asyncio.Lock(), can_set_cookie=scope["type"] == "http")
         scope["session"] = UnloadedSession()

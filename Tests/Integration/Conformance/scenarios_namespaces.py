@@ -1,44 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Apps with their own namespaces on one daemon, and an existing app that adopts a name.
+"""Apps with their own namespaces on one daemon.
 
 All instances have the same secret and equal user IDs, so only the namespace keeps them apart.
 """
 import functools
 import itertools
-import json
 import os
-import time
 
 from browser import expect
-from lab import concurrently, topology
 from registry import scenario
 from relay import Relay
 from scenarios_concurrency import locking_app
-from scenarios_connections import check_page_view_cost
-
-# The sessions from before the blog's switch, by the case that uses them.
-EARLIER_LOGINS = {"read": 2, "write": 1, "rotate": 1, "logout": 2, "others": 2, "unnamed": 1, "named": 1}
+from scenarios_connections import check_page_view_cost, session_id
 
 
 class NamedApps:
-    """The two processes that these scenarios add: the shop has always had a name, and the blog has adopted one.
-
-    The time of the switch is a setting, so every session that precedes it is created here, before the blog starts.
-    """
+    """The two processes that these scenarios add."""
 
     def __init__(self, site):
         self.site = site
         self.relays = {name: Relay(f"{site.gates}-{name}.sock", site.lab.socket) for name in ("shop", "blog")}
-        self.guest = site.browser()
-        self.guest.do(["set", "cart", "7 ü"])
-        self.earlier = {}
-        for case, count in EARLIER_LOGINS.items():
-            user = site.new_user()
-            self.earlier[case] = (user, *(site.logged_in(user) for _ in range(count)))
-        user = self.earlier["named"][0]
-        self.label = json.loads(site.lab.ask("SESSION.LIST", user)[1][0][5])["app"]
-        self.foreign_id = site.lab.ask("SESSION.CREATE", "{}", "USER", user, "META", '{"app":"other:00000000"}')[0]
-        self.since = int(time.time()) + 1
 
     def _app(self, name, **settings):
         # With shared user records, replacing a remember-me token would log the user out of every app.
@@ -53,9 +34,7 @@ class NamedApps:
 
     @property
     def blog(self):
-        app = self._app("blog", namespace_since=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.since)))
-        topology.wait_until("the time of the switch", lambda: time.time() > self.since + 0.1)
-        return app
+        return self._app("blog")
 
 
 named_apps = functools.cache(NamedApps)
@@ -124,44 +103,13 @@ def no_limit_or_count_crosses_namespaces(site):
 
 
 @scenario(daemon=True)
-def adopting_a_namespace_keeps_the_sessions(site):
-    named = named_apps(site)
-    expect(named.guest.copy(named.blog).get("cart"), "7 ü", "an anonymous visitor's value")
-
-    user, laptop, phone = named.earlier["read"]
-    expect(laptop.copy(named.shop).user(), None, "the user in an app that adopts nothing")
-    expect(concurrently(*[laptop.copy(named.blog).user for _ in range(6)]), [user] * 6, "concurrent first requests")
-    expect(sorted(device["current"] for device in phone.copy(named.blog).devices()), [False, True], "the devices")
-    expect(laptop.copy().user(), None, "the user in an unnamed app after the adoption")
+def a_session_with_an_earlier_drivers_label_works(site):
+    user = site.new_user()
+    browser = site.logged_in(user)
+    site.lab.ask("SESSION.TOUCH", session_id(site, browser), "META", '{"userAgent":"laptop","app":"any:0a1b2c3d"}')
+    expect((browser.user(), [device["userAgent"] for device in browser.devices()]), (user, ["laptop"]), "the session")
     site.browser().do(["logoutEverywhere", user])
-    expect(laptop.copy(named.blog).user(), user, "the adopted user after an unnamed app's logout everywhere")
-
-    for case, steps in (("write", []), ("rotate", [["rotate"]])):
-        user, earlier = named.earlier[case]
-        browser = earlier.copy(named.blog)
-        browser.do(*steps, ["set", "a", "1"])
-        expect(browser.do(["user"], ["get", "a"]), [user, "1"], f"the session whose first use was to {case}")
-        expect(earlier.copy(named.blog).user(), None if steps else user, "the user of the earlier cookie")
-
-
-@scenario(daemon=True)
-def adopting_a_namespace_undoes_no_logout(site):
-    named = named_apps(site)
-    sides = {"unnamed": site.app(), "named": named.blog}
-    for (side, app), browser in zip(sides.items(), named.earlier["logout"][1:], strict=True):
-        browser.copy(app).do(["logout"])
-        expect([browser.copy(each).user() for each in sides.values()], [None, None],
-               f"the users after a logout on the {side} side")
-        user, absent = named.earlier[side]
-        site.browser(app).do(["logoutEverywhere", user])
-        expect([absent.copy(each).user() for each in sides.values()], [None, None],
-               f"the users after a logout everywhere on the {side} side")
-    expect(bool(site.lab.ask("SESSION.GET", named.foreign_id)), True, "whether another app's session is live")
-    user, laptop, phone = named.earlier["others"]
-    laptop, phone = laptop.copy(named.blog), phone.copy(named.blog)
-    laptop.do(["logoutOthers"])
-    expect(phone.copy(site.app()).user(), None, "the other device's user after a rollback")
-    expect((laptop.user(), phone.user()), (user, None), "the users after a logout of the other devices")
+    expect(browser.user(), None, "the user after a logout everywhere")
 
 
 @scenario(daemon=True)
@@ -173,10 +121,9 @@ def a_namespace_costs_no_extra_command(site):
 @scenario(daemon=True)
 def every_command_names_its_namespace(site):
     named = named_apps(site)
-    for name, app, selector in (("shop", named.shop, "shop"),
-                                ("blog", named.blog, f"blog@{named.since},{named.label}")):
+    for name, app in (("shop", named.shop), ("blog", named.blog)):
         user = site.new_user()
         browser = site.logged_in(user, app)
         for step in (["set", "a", "1"], ["expire", 5000], ["rotate"], ["devices"], ["logoutOthers"], ["logout"]):
             browser.do(step)
-        expect(named.relays[name].selectors, {selector}, f"the selectors of all commands of the {name}")
+        expect(named.relays[name].selectors, {name}, f"the selectors of all commands of the {name}")

@@ -28,8 +28,6 @@ function transportFor(settings) {
 
 /** Sends commands over any transport, with the namespace, the timeout, one retry, typed errors and logging. */
 class Channel {
-  /** @type {Set<string>} The app's labels. Its namespace adopts no session with another one. */
-  labels = new Set();
   #transport;
   #settings;
   #timeoutMilliseconds;
@@ -78,7 +76,7 @@ class Channel {
   /** Returns a channel with a connection of its own, unless the store uses the app's client or `memory://`. */
   dedicated() {
     if (!(this.#transport instanceof Connection)) return undefined;
-    return Object.assign(new Channel(this.#settings, this.#timeoutMilliseconds), { labels: this.labels });
+    return new Channel(this.#settings, this.#timeoutMilliseconds);
   }
 
   /** @param {string} message */
@@ -91,7 +89,7 @@ class Channel {
     const { selector } = this.#settings;
     // Each store has its own in-memory backend, which therefore never holds two namespaces.
     if (!selector || !command[0].startsWith('SESSION.') || this.#transport instanceof MemoryBackend) return command;
-    return ['SESSION.IN', selector.includes('@') ? [selector, ...this.labels].join() : selector, ...command];
+    return ['SESSION.IN', selector, ...command];
   }
 
   /** @param {string[]} command */

@@ -36,8 +36,6 @@ const readOptions = (visit) => ({
 
 /** Decides which commands a read or a save needs. Sources/Drivers/README.md specifies the behavior. */
 class Lifecycle {
-  /** @type {string | undefined} Unknown to a job that sets up no middleware. A guess would look like a second app. */
-  label;
   #store;
   #client;
   #settings;
@@ -432,7 +430,7 @@ class Lifecycle {
   /** @type {(session: Data, visit?: Visit) => Options} */
   #attributes(session, visit) {
     const absolute = this.#absolute(session);
-    const meta = JSON.stringify({ userAgent: visit?.userAgent, app: this.label });
+    const meta = JSON.stringify({ userAgent: visit?.userAgent });
     return { idle: this.#idle(session), absolute, ip: visit?.ip, meta: meta === '{}' ? undefined : meta };
   }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { isNamespace, selectorFrom, unixSeconds } = require('./namespace');
+const { isNamespace, selectorFrom } = require('./namespace');
 const { userUnder } = require('./users');
 const { ignoredOptions, warnOnce } = require('./warnings');
 
@@ -35,8 +35,6 @@ const RULES = {
   client: ['a node-redis or ioredis client', (value) => typeof (value.call ?? value.sendCommand) === 'function'],
   sessionNamespace: ['up to 64 letters, digits, dots, underscores and hyphens, starting with a letter or digit',
     (value) => value === '' || isNamespace(value)],
-  namespaceSince: ['a Date or ISO 8601 text for a time from 2002 to 2285, such as 2026-03-01T12:00:00Z',
-    (value) => value === '' || (unixSeconds(value) >= 1e9 && unixSeconds(value) < 1e10)],
   password: ofType('string'),
   protocol: oneOf(2, 3),
   tls: ofType('object'),
@@ -70,7 +68,7 @@ function settingsFrom(options) {
     }
   }
   const { migrate, ...rest } = /** @type {Options} */ (Object.fromEntries(given));
-  for (const what of ignoredOptions({ ...rest, migrate }, Object.keys(RULES))) {
+  for (const what of ignoredOptions({ ...rest, migrate }, [...Object.keys(RULES), 'namespaceSince'])) {
     warnOnce(rest.logger ?? console, `ignoring ${what}`);
   }
   // A session that is in both stores could be adopted again after its logout.

@@ -6,13 +6,12 @@ const { Client } = require('./client');
 const { HoldfastError, RememberMeError } = require('./errors');
 const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
-const { appLabels } = require('./namespace');
 const { Requests } = require('./requests');
 const { isWait, settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
 const { idOf, remembersUsers, requireKnownLogins, userID, userIn, userName } = require('./users');
 const { Visit } = require('./visit');
-const { databaseOf, warnOnce } = require('./warnings');
+const { warnOnce } = require('./warnings');
 const { Watches } = require('./watches');
 
 /** @typedef {import('./data').Data} Data */
@@ -84,7 +83,6 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @param {any} options */
   middleware(options) {
     const all = { resave: false, saveUninitialized: false, ...options, store: this };
-    this.#labelSessions(all);
     const middleware = expressSession(all);
     if ((options?.store ?? this) !== this) {
       warnOnce(this.#settings.logger, 'ignoring the option store of middleware(); to read that store, set fallback');
@@ -232,15 +230,6 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   set generate(generate) {
     requireKnownLogins(this.#settings);
     this.#generate = generate;
-    // Plain session() does not tell a store its secret.
-    if (!this.#lifecycle.label) this.#labelSessions({});
-  }
-
-  /** @param {{ secret?: unknown, name?: string }} options */
-  #labelSessions(options) {
-    const labels = appLabels(options, databaseOf(this.#settings));
-    [this.#lifecycle.label] = labels;
-    for (const label of labels) this.#client.channel.labels.add(label);
   }
 
   get generate() {

@@ -97,4 +97,4 @@ function* ignoredOptions(options, known) {
   if (options.client) yield* ignoredWithClient(options);
 }
 
-module.exports = { databaseOf, ignoredOptions, warnOnce };
+module.exports = { ignoredOptions, warnOnce };

@@ -9,6 +9,7 @@ declare(strict_types=1);
 return [
     'url' => env('HOLDFAST_URL'),
     'namespace' => env('HOLDFAST_NAMESPACE'),
+    // No longer a setting. It is read so that an app that still has the variable does not start.
     'namespace_since' => env('HOLDFAST_NAMESPACE_SINCE'),
     'password' => env('HOLDFAST_PASSWORD'),
     'lock_wait' => env('HOLDFAST_LOCK_WAIT'),

@@ -128,28 +128,12 @@ final class Adoption
         array $users,
         LinkedLogins $linked,
     ): void {
-        $logouts = new AppLogouts($this->backend, $this->settings);
-        if (($revoked = $logouts->findRevoked($users)) !== null) {
-            // The daemon refuses this as after any other logout, which deletes a previous Redis key.
-            $create($data, ($this->options)($revoked));
-            return;
-        }
         $isAdmitted = $this->link($linked, array_diff($users, [$user]));
         if ($isAdmitted && $linked->ids !== []) {
             $data = $this->format->withLinks($data, $linked->ids);
         }
-        $isRefused = false;
-        try {
-            $isRefused = !$isAdmitted || !$create($data, ($this->options)($user));
-        } finally {
-            if ($isRefused) {
-                $linked->keepOnly([]);
-            } elseif ($logouts->findRevoked($users) !== null) {
-                // A concurrent revocation may have listed the user's sessions before this one existed. The session
-                // can also exist after an error.
-                $this->backend->destroy($id);
-                $linked->keepOnly([]);
-            }
+        if (!$isAdmitted || !$create($data, ($this->options)($user))) {
+            $linked->keepOnly([]);
         }
     }
 

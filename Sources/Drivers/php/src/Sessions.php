@@ -8,7 +8,6 @@ namespace Holdfast;
 
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\RememberMeException;
-use Holdfast\Exception\UnavailableException;
 use InvalidArgumentException;
 
 /**
@@ -86,8 +85,7 @@ abstract class Sessions
     }
 
     /**
-     * @internal Like `logoutOthers()`, for a revocation that the app did not request. It spares the sessions of other
-     * apps in the unnamed namespace, where an equal id may belong to an unrelated user.
+     * @internal Like `logoutOthers()`, for a revocation that the app did not request.
      *
      * @param bool $userExists A deleted user has no remember-me tokens, and the app's hook may fail to find that user.
      */
@@ -98,26 +96,9 @@ abstract class Sessions
             // An exception would fail the app's own request, such as a password change.
             $this->settings->log(self::rememberMeAdvice($hook));
         }
-        $states = [];
-        if (($own = $this->ownHandles($user)) !== null) {
-            (new AppLogouts($this->backend, $this->settings))->record($user, $states['marker']);
-            // A session may have been adopted before the marker existed.
-            $own = $this->ownHandles($user);
-        }
-        if ($own === null) {
-            // Users are often deleted in bulk. But only the logout's marker bars an adoption, so it needs the replicas.
-            $noWait = !$userExists && !$this->settings->adopts();
-            $this->backend->logoutAll($user, $this->session()?->idFor($user), $this->revocationState, $noWait);
-            return;
-        }
-        foreach (array_diff($own, [$this->session()?->handleFor($user)]) as $handle) {
-            $this->backend->kill($user, $handle, $states[$handle]);
-        }
-        $this->revocationState = in_array('pending', $states, true) ? 'pending' : 'confirmed';
-        $this->settings->log(
-            "user $user stays logged in to another app without a namespace. If the apps share their users, give them "
-            . 'the same "namespace", so that a change to an account applies to all of them.'
-        );
+        // Users are often deleted in bulk. But only the logout's marker bars an adoption, so it needs the replicas.
+        $noWait = !$userExists && !$this->settings->adopts();
+        $this->backend->logoutAll($user, $this->session()?->idFor($user), $this->revocationState, $noWait);
     }
 
     /**
@@ -196,19 +177,6 @@ abstract class Sessions
     private static function rememberMeAdvice(string $hook): string
     {
         return "a remember-me cookie can log a revoked device in again. Invalidate its token in $hook.";
-    }
-
-    /** @return ?list<string> Null unless the user is known to have a session of another app. */
-    private function ownHandles(string $user): ?array
-    {
-        try {
-            $rows = $this->settings->isUnnamed() ? $this->backend->sessionsOf($user) : [];
-        } catch (UnavailableException $error) {
-            // Logouts are exempt from this limit, and losing one is worse than logging out too many.
-            return $error->errorCode() === 'OVERLOADED' ? null : throw $error;
-        }
-        $own = array_filter($rows, fn (array $row): bool => !$this->settings->label?->isForeign($row['meta']));
-        return $own === $rows ? null : array_column($own, 'handle');
     }
 
     private function logoutAll(string $user, #[\SensitiveParameter] ?string $exceptId): int

@@ -7,9 +7,7 @@ declare(strict_types=1);
 namespace Holdfast;
 
 use Closure;
-use DateTimeImmutable;
 use DateTimeInterface;
-use DateTimeZone;
 use InvalidArgumentException;
 
 /** The validated settings that README.md describes. */
@@ -18,8 +16,6 @@ final class Settings
     public string $url = '/run/holdfast/holdfast.sock';
     /** Null for the unnamed namespace, which the setting spells `-`. */
     public ?string $namespace = null;
-    /** A Unix time in seconds. */
-    public ?int $namespaceSince = null;
     public ?string $password = null;
     public float $timeout = 25.0;
     public int $protocol = 2;
@@ -50,8 +46,6 @@ final class Settings
     public ?string $guard = null;
     public ?Closure $onRevoke = null;
     public ?Closure $logger = null;
-    /** @internal Set by the framework's adapter. */
-    public ?AppLabel $label = null;
     private bool $hasNamespaceSetting;
 
     /**
@@ -72,9 +66,6 @@ final class Settings
         $this->namespace = $this->namespace === '-' ? null : $this->namespace;
         if ($this->fallback !== null && $this->since === null) {
             throw new InvalidArgumentException('The Holdfast setting "fallback" needs "since", the switch date.');
-        }
-        if ($this->namespaceSince !== null && $this->namespace === null) {
-            throw new InvalidArgumentException('The Holdfast setting "namespace_since" needs a name in "namespace".');
         }
     }
 
@@ -100,24 +91,10 @@ final class Settings
         );
     }
 
-    /** @internal The first argument of `SESSION.IN`, or null for the unnamed namespace. */
-    public function selector(): ?string
-    {
-        return $this->namespaceSince === null
-            ? $this->namespace
-            : implode(',', ["$this->namespace@$this->namespaceSince", ...$this->label?->all() ?? []]);
-    }
-
     /** @internal Whether users can have sessions that await adoption, which are not listed. */
     public function adopts(): bool
     {
-        return $this->migrate || $this->fallback !== null || $this->namespaceSince !== null;
-    }
-
-    /** @internal Whether the daemon currently uses the unnamed namespace, which other apps may share. */
-    public function isUnnamed(): bool
-    {
-        return $this->namespace === null || time() < ($this->namespaceSince ?? 0);
+        return $this->migrate || $this->fallback !== null;
     }
 
     /** @internal Returns null if the value is not a valid wait for a lock. */
@@ -169,7 +146,11 @@ final class Settings
                 is_string($value) && preg_match('/^(-|[A-Za-z0-9][A-Za-z0-9._-]{0,63})$/D', $value) ? $value : null,
                 '"-", or a string of up to 64 letters, digits, ".", "_" and "-" that starts with a letter or digit',
             ],
-            'namespace_since' => [self::fixedTime($value), 'an ISO 8601 date or time, such as 2030-01-31T04:00Z'],
+            // Ignoring it would log out the users whose sessions have not moved yet.
+            'namespace_since' => throw new InvalidArgumentException(
+                'The Holdfast setting "namespace_since" (in Laravel, HOLDFAST_NAMESPACE_SINCE) no longer exists. '
+                . 'Finish the switch on 1.3, keep the name, and remove the setting.'
+            ),
             'timeout' => [
                 is_numeric($value) && $value > 0 && $value <= 86400 ? (float) $value : null,
                 'a number of seconds above 0 and up to 86400',
@@ -201,20 +182,6 @@ final class Settings
             ),
         };
         return $parsed ?? throw new InvalidArgumentException("The Holdfast setting \"$name\" must be $expected.");
-    }
-
-    /** Rejects relative times such as "tomorrow", because all hosts must arrive at the same time. */
-    private static function fixedTime(mixed $value): ?int
-    {
-        $pattern = '/^\d{4}-\d\d-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:?\d\d)?)?)?$/D';
-        if (is_string($value) && preg_match($pattern, $value)) {
-            $value = date_create_immutable($value, new DateTimeZone('UTC'));
-            // PHP turns February 30 into a day in March, with a warning.
-            $value = empty(DateTimeImmutable::getLastErrors()['warnings']) ? $value : null;
-        }
-        $time = $value instanceof DateTimeInterface ? $value->getTimestamp() : $value;
-        // Other numbers are mistakes, such as milliseconds or 20300131.
-        return is_int($time) && $time >= 1e9 && $time < 1e10 ? $time : null;
     }
 
     /** A relative or future date would keep a fallback in use after the daemon has forgotten logouts. */

@@ -20,12 +20,12 @@ final class Visitor
     }
 
     /** Returns the value of the `META` option. */
-    public function meta(?AppLabel $label = null): string
+    public function meta(): string
     {
         // The header may hold any bytes. Encoding it replaces those that are not UTF-8.
         $text = json_decode(json_encode(substr($this->userAgent, 0, 1024), JSON_INVALID_UTF8_SUBSTITUTE));
         preg_match('/^.{0,256}/su', $text, $start);
-        $meta = ['userAgent' => $start[0]] + ($label === null ? [] : ['app' => $label->current()]);
+        $meta = ['userAgent' => $start[0]];
         return json_encode($meta, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE);
     }
 }

@@ -30,8 +30,6 @@ class Address:
     description: str
     arguments: dict[str, Any] = field(repr=False)
     selector: str | None = None
-    # The URL's database number. Native sessions are in the daemon's own database regardless.
-    database: str | None = None
 
     @classmethod
     def parse(cls, options: Options) -> Address:
@@ -40,7 +38,7 @@ class Address:
         if url == "memory://":
             return cls("memory", url, {}, options.selector)
         scheme, arguments = _parse(url)
-        if (database := arguments.pop("db", None)) is not None:
+        if arguments.pop("db", None) is not None:
             ignored.warn("the database number in its URL", ignored.USE_NAMESPACE)
         if options.protocol == 3 and not PROTOCOL:
             raise ConfigurationError("RESP3 requires redis-py 5 or later. Upgrade it or set the protocol to 2.")
@@ -50,9 +48,9 @@ class Address:
             arguments["password"] = options.password
         arguments["socket_timeout"] = options.timeout
         if scheme == "unix":
-            return cls(scheme, arguments["path"], arguments, options.selector, database)
+            return cls(scheme, arguments["path"], arguments, options.selector)
         arguments["socket_connect_timeout"] = options.timeout
-        return cls(scheme, f"{arguments['host']}:{arguments['port']}", arguments, options.selector, database)
+        return cls(scheme, f"{arguments['host']}:{arguments['port']}", arguments, options.selector)
 
     def connection_class(self, module: Any) -> Any:
         """Returns the class for this address from `redis` or `redis.asyncio`."""

@@ -32,8 +32,6 @@ class AsyncClient:
 
     def __init__(self, options: Options) -> None:
         self.address = Address.parse(options)
-        # One for each middleware that uses this client.
-        self.labels: set[str] = set()
         # Idle connections by process id, event loop and database.
         self._idle: dict[tuple[int, asyncio.AbstractEventLoop, int], list[Any]] = {}
 
@@ -74,7 +72,7 @@ class AsyncClient:
     async def _execute(self, command: Command) -> Any:
         if command.awaited is not None:
             return await command.awaited
-        arguments = namespaces.select(self.address.selector, command.arguments, lambda: sorted(self.labels))
+        arguments = namespaces.select(self.address.selector, command.arguments)
         if self.address.scheme == "memory":
             if command.arguments[0] == "SESSION.LOCK":
                 return await asyncio.to_thread(shared_memory.execute_command, *arguments)

@@ -29,8 +29,7 @@ _CONNECTIONS_MAX = 10_000
 class Client:
     """Runs operations. It connects on first use and is thread-safe; redis-py's pool reconnects after a fork."""
 
-    def __init__(self, options: Options, labels: namespaces.Labels = tuple) -> None:
-        self._labels = labels
+    def __init__(self, options: Options) -> None:
         self.address = Address.parse(options)
         self.redis = self._connect(0)
         self._databases: dict[int, Any] = {}
@@ -84,7 +83,7 @@ class Client:
 
     def _execute(self, arguments: tuple[Any, ...], backend: Any) -> Any:
         self.subscription.resume_after_fork()
-        arguments = namespaces.select(self.address.selector, arguments, self._labels)
+        arguments = namespaces.select(self.address.selector, arguments)
         try:
             return backend.execute_command(*arguments)
         except redis.AuthenticationError:

@@ -82,11 +82,8 @@ def _can_log_in(key: Any) -> bool:
 def _revoker(options: Options, is_closed: bool) -> Callable[[object, str | None], Operation[users.Revocation]]:
     """Returns a function of a user and the session to keep, so that a bulk change reads the settings once."""
     # Accounts are often closed in bulk. But only the logout's marker bars an adoption, so replicas must then have it.
-    adopts = options.namespace_since or options.active_fallback or getattr(settings, "HOLDFAST_MIGRATE_FROM", None)
-    no_wait = is_closed and not adopts
-    if options.is_unnamed:
-        return functools.partial(users.revoke_own, labels=django_settings.labels(), no_wait=no_wait)
-    return functools.partial(users.revoke_all, no_wait=no_wait)
+    adopts = options.active_fallback or getattr(settings, "HOLDFAST_MIGRATE_FROM", None)
+    return functools.partial(users.revoke_all, no_wait=is_closed and not adopts)
 
 
 def _run_all(options: Options, operations: dict[Change, Operation[T]]) -> dict[Change, T]:

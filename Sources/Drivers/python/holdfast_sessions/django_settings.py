@@ -5,17 +5,15 @@ from __future__ import annotations
 import functools
 import os
 import re
-from datetime import date
 from typing import Any
 
 from django.conf import settings
 from django.contrib.sessions.backends.cache import KEY_PREFIX
 from django.core.cache import caches
-from django.core.exceptions import ImproperlyConfigured
 from django.utils.module_loading import import_string
 from redis.connection import parse_url
 
-from . import ignored, namespaces
+from . import ignored
 from .client import Client
 from .errors import ConfigurationError
 from .migration import PreviousStore
@@ -39,16 +37,13 @@ def _hook(name: str) -> Any:
 
 
 def client(current: Options) -> Client:
-    return _client(os.fspath(current.url), current.password, current.timeout, current.protocol, current.namespace,
-                   current.namespace_since)
+    return _client(os.fspath(current.url), current.password, current.timeout, current.protocol, current.namespace)
 
 
 @functools.lru_cache(maxsize=8)
-def _client(
-    url: str, password: str | None, timeout: float, protocol: int, namespace: str | None, since: date | str | None
-) -> Client:
+def _client(url: str, password: str | None, timeout: float, protocol: int, namespace: str | None) -> Client:
     _warn_of_ignored_settings()
-    return Client(Options(url, password, timeout, protocol, namespace=namespace, namespace_since=since), labels)
+    return Client(Options(url, password, timeout, protocol, namespace=namespace))
 
 
 def _warn_of_ignored_settings() -> None:
@@ -66,17 +61,6 @@ def _warn_of_ignored_settings() -> None:
     for name in names:
         if name.startswith(("SESSION_FILE_PATH", "SESSION_REDIS")):
             ignored.warn_of_stock_setting(name)
-
-
-def labels() -> list[str]:
-    """Returns the app's label, followed by those of its previous secrets."""
-    try:
-        secrets = [settings.SECRET_KEY, *getattr(settings, "SECRET_KEY_FALLBACKS", ())]
-    except ImproperlyConfigured:
-        # A job that signs nothing can run without a secret.
-        secrets = [""]
-    database = client(options()).address.database
-    return [namespaces.label("django", secret, settings.SESSION_COOKIE_NAME, database) for secret in secrets]
 
 
 def previous_store() -> PreviousStore | None:

@@ -35,10 +35,7 @@ class SessionStore(SessionBase):
 
     def __init__(self, session_key: str | None = None) -> None:
         data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY, auth.SESSION_KEY)
-        self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store(),
-                                lambda: django_settings.labels()[0])
-        if not self._state.options.has_name or self._state.options.namespace_since:
-            self._state.revocation_labels = django_settings.labels
+        self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store())
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
         self.is_locking = False
@@ -132,8 +129,7 @@ class SessionStore(SessionBase):
 
     def cycle_key(self) -> None:
         data = self._get_session()
-        # Django rotates a session when it moves to a new secret, so the label must follow.
-        self._run(self._state.rotate(relabels=len(django_settings.labels()) > 1))
+        self._run(self._state.rotate())
         if self.session_key is None and not self._state.is_detached:
             self._run(self._state.create(data))
         self.modified = True

@@ -10,7 +10,6 @@ from typing import Any
 
 import redis
 
-from . import app_logouts
 from .data import Data, DataFormat
 from .errors import is_unstorable, logger
 from .operation import SESSION_ID, Command, Operation, fields, send, text
@@ -51,7 +50,6 @@ def find(hook: Callable[[str], Any], cookie: str) -> Operation[FallbackSession |
 
 def adopt(
     found: FallbackSession | None, cookie: str, data_format: DataFormat, options: Callable[[Data], list[Any]],
-    labels: list[str],
 ) -> Operation[str]:
     """Returns the id to read next. Even if the hook found nothing, a concurrent request may have adopted the cookie."""
     if found is None:
@@ -67,12 +65,12 @@ def adopt(
         logger.error(_REFUSED, error)
         return session_id
     user = user or data_format.user(found.data)
+    owner = ["USER", user] if user else []
     try:
         if found.login is not None and not (yield from _claim(found.login, session_id)):
             return session_id
-        yield from app_logouts.guard(labels, user, session_id, lambda owner: send(
-            "SESSION.CREATE", converted[1], "ID", session_id, *owner,
-            "IFNOTREVOKED", *options(found.data), ignore=("IDTAKEN", "NOSESSION")))
+        yield from send("SESSION.CREATE", converted[1], "ID", session_id, *owner, "IFNOTREVOKED", *options(found.data),
+                        ignore=("IDTAKEN", "NOSESSION"))
     except redis.ResponseError as error:
         if not is_unstorable(error):
             raise

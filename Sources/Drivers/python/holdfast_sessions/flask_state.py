@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import dataclasses
 import sys
-from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
+from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from typing import Any, Protocol
 
 import flask
@@ -29,7 +29,6 @@ class Configuration:
     client: Client
     data_format: DataFormat
     previous: PreviousStore | None
-    label: Callable[[], str]
     has_user_key: bool
     has_set_remember_cookie: bool = False
 
@@ -37,8 +36,7 @@ class Configuration:
 class RequestState:
     def __init__(self, configuration: Configuration, cookie: str | None) -> None:
         self.configuration = configuration
-        self.lifecycle = Lifecycle(
-            cookie, configuration.options, configuration.data_format, configuration.previous, configuration.label)
+        self.lifecycle = Lifecycle(cookie, configuration.options, configuration.data_format, configuration.previous)
         self.context_id = context_id()
         self.values: Data | None = None
         self.loaded_cookie_lifetime = cookie_lifetime({})

@@ -167,18 +167,13 @@ class Lifecycle(SessionWriter):
             yield from self.logout()
             dict.clear(data)
 
-    def rotate(self, *, relabels: bool = False) -> Operation[None]:
-        """Changes the id and keeps the stored data, the user and the absolute lifetime.
-
-        `relabels` replaces the metadata of a login, including any that the app has stored.
-        """
+    def rotate(self) -> Operation[None]:
+        """Changes the id and keeps the stored data, the user and the absolute lifetime."""
         self._promised_id = None
         yield from self.settle()
         if self.id is not None:
             self._starts_over = self._has_former_data and not (self.user or self._identity)
-            relabels &= bool(self.user and self.visitor.user_agent) and not self.is_lookup
-            yield from self._change_id(
-                random_id(), *(self._device_arguments if relabels else self.visitor.ip_arguments))
+            yield from self._change_id(random_id(), *self.visitor.ip_arguments)
             if self.next_id:
                 self._reserve_login_id()
         elif self._was_superseded:

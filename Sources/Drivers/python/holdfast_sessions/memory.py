@@ -88,11 +88,11 @@ class MemoryBackend:
         self._day = self._next_sweep = 0
         self._namespaces: dict[str, MemoryBackend] = {}
 
-    def namespace(self, selector: str | None) -> MemoryBackend:
-        if not selector:
+    def namespace(self, name: str | None) -> MemoryBackend:
+        if not name:
             return self
         with self._changed:
-            if (name := selector.partition("@")[0]) not in self._namespaces:
+            if name not in self._namespaces:
                 self._namespaces[name] = MemoryBackend()
             return self._namespaces[name]
 

@@ -8,7 +8,6 @@ from typing import Any
 
 import redis
 
-from . import app_logouts
 from .data import Data, DataFormat
 from .errors import is_unstorable, logger
 from .operation import Operation, send
@@ -22,7 +21,7 @@ class PreviousStore:
     decode: Callable[[bytes], Any]
 
     def adopt(
-        self, session_id: str, data_format: DataFormat, options: Callable[[Data], list[Any]], labels: list[str]
+        self, session_id: str, data_format: DataFormat, options: Callable[[Data], list[Any]]
     ) -> Operation[bool]:
         """Imports a session under its existing id. Returns whether the id is worth reading again."""
         key = self.key(session_id)
@@ -34,11 +33,10 @@ class PreviousStore:
         if (converted := data_format.convert(lambda: self.decode(value))) is None:
             return False
         data, encoded = converted
-        user = data_format.user(data)
+        owner = ["USER", user] if (user := data_format.user(data)) else []
         try:
-            yield from app_logouts.guard(labels, user, session_id, lambda owner: send(
-                "SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *owner,
-                "IFNOTREVOKED", *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN")))
+            yield from send("SESSION.IMPORT", key, "ID", session_id, "DATA", encoded, *owner, "IFNOTREVOKED",
+                            *options(data), database=self.database, ignore=("NOKEY", "IDTAKEN"))
         except redis.ResponseError as error:
             if not is_unstorable(error):
                 raise

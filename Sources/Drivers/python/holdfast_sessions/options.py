@@ -61,7 +61,8 @@ class Options:
     fallback: Callable[[str], Any] | None = None
     fallback_since: date | str | None = None
     namespace: str | None = None
-    namespace_since: date | str | None = None
+    # Read only to be rejected: ignoring it would log out the users whose sessions have not moved yet.
+    namespace_since: object = None
     guest_ids: Sequence[object] | None = None
     lock_wait: float | None = None
 
@@ -95,9 +96,9 @@ class Options:
             _require("namespace", isinstance(self.namespace, str) and bool(namespaces.NAME.fullmatch(self.namespace)),
                      "up to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit")
         if self.namespace_since not in (None, ""):
-            _require("namespace_since", self.has_name, 'set together with a namespace other than "-"')
-            _require("namespace_since", namespaces.unix_seconds(self.namespace_since) is not None,
-                     'a date, a datetime or ISO 8601 text, such as "2030-01-31T12:00:00Z"')
+            raise ConfigurationError(
+                "The Holdfast setting namespace_since (HOLDFAST_NAMESPACE_SINCE) no longer exists. Finish the switch "
+                "on 1.3, keep the name, and remove the setting.")
 
     @classmethod
     def from_settings(cls, setting: Callable[[str], Any], overrides: Mapping[str, Any]) -> Options:
@@ -115,16 +116,7 @@ class Options:
     @property
     def selector(self) -> str | None:
         """The first argument of SESSION.IN, or None for the unnamed namespace."""
-        since = namespaces.unix_seconds(self.namespace_since)
-        if not self.has_name:
-            return None
-        return self.namespace if since is None else f"{self.namespace}@{since}"
-
-    @property
-    def is_unnamed(self) -> bool:
-        """Whether commands currently reach the unnamed namespace, which other apps may share."""
-        since = namespaces.unix_seconds(self.namespace_since) or 0
-        return not self.has_name or datetime.now(timezone.utc).timestamp() < since
+        return self.namespace if self.has_name else None
 
     def absolute_seconds(self, idle_seconds: int) -> int:
         """The default never ends a session before its idle timeout, which is also its cookie's lifetime."""

@@ -20,13 +20,11 @@ class SessionReader(SessionState):
         """Returns the session's data, which is empty if the id is unknown."""
         found, is_missing = yield from self._read()
         if is_missing and self.id and self._previous and SESSION_ID.fullmatch(self.id):
-            if (yield from self._previous.adopt(
-                    self.id, self._format, self._adoption_arguments, self.revocation_labels())):
+            if (yield from self._previous.adopt(self.id, self._format, self._adoption_arguments)):
                 found, is_missing = yield from self._read()
         if is_missing and self.id and (hook := self.options.active_fallback):
             record = yield from fallback.find(hook, self.id)
-            self.id = yield from fallback.adopt(
-                record, self.id, self._format, self._adoption_arguments, self.revocation_labels())
+            self.id = yield from fallback.adopt(record, self.id, self._format, self._adoption_arguments)
             found, _ = yield from self._read()
             if isinstance(record, fallback.GuestCookie) and record.id == record.random_id:
                 self.unchanged_guest_id = self.id
@@ -73,8 +71,7 @@ class SessionReader(SessionState):
         """Adopts any session of the fallback store, without this visitor's details. Returns its id."""
         hook = self.options.active_fallback
         record = (yield from fallback.find(hook, cookie)) if hook else None
-        return (yield from fallback.adopt(
-            record, cookie, self._format, self._lookup_arguments, self.revocation_labels()))
+        return (yield from fallback.adopt(record, cookie, self._format, self._lookup_arguments))
 
     def _read(self) -> Operation[tuple[list[Any] | None, bool]]:
         """Returns the session's fields, and whether the previous store could have the session instead."""

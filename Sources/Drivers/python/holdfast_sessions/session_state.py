@@ -22,7 +22,6 @@ class SessionState:
 
     def __init__(
         self, cookie: str | None, options: Options, data_format: DataFormat, previous: PreviousStore | None,
-        label: Callable[[], str],
     ) -> None:
         self.options = options
         self.visitor = Visitor()
@@ -49,11 +48,8 @@ class SessionState:
         self.is_discarded = False
         # The id of a session that still has the data of the `GuestCookie` from which it was adopted.
         self.unchanged_guest_id: str | None = None
-        # Returns the labels under which the app's automatic revocations can have barred a user from migration.
-        self.revocation_labels: Callable[[], list[str]] = list
         self._format = data_format
         self._previous = previous
-        self._label = label
         # The id that the app has been told, for a session that the next save creates or logs in.
         self._promised_id: str | None = None
         self._is_loaded = False
@@ -175,10 +171,10 @@ class SessionState:
 
     @property
     def _device_arguments(self) -> list[str]:
-        return self.visitor.device_arguments(self._label())
+        return self.visitor.device_arguments
 
     def _lookup_arguments(self, data: Data) -> list[Any]:
-        return [*self._lifetime_arguments(data), *Visitor().device_arguments(self._label())]
+        return [*self._lifetime_arguments(data), *Visitor().device_arguments]
 
     def _new_session_arguments(self, data: Data) -> list[Any]:
         return [*self._lifetime_arguments(data), *self._device_arguments]

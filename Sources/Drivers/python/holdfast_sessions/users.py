@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Literal, Optional, TypedDict
 
-import redis
-
-from . import app_logouts, pending_logins
-from .errors import error_code, logger
+from . import pending_logins
 from .operation import Operation, fields, send, text
 from .visitor import Visitor
 
@@ -91,42 +88,6 @@ def revoke_all(user: object, except_id: str | None, no_wait: bool = False) -> Op
         return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), "NOWAIT")))
     exception = ["EXCEPT", pending_logins.stored_id(except_id)] if except_id else []
     return _revocation((yield from send("SESSION.LOGOUTALL", user_id(user), *exception)))
-
-
-def revoke_own(
-    user: object, except_id: str | None, labels: Sequence[str], no_wait: bool = False
-) -> Operation[Revocation]:
-    """Like `revoke_all`, but spares sessions with another app's label, where the same id can mean another user."""
-    own = yield from _own_handles(user, labels)
-    results: list[Revocation] = []
-    if own is not None:
-        marker = yield from revoke_all(app_logouts.marker_user(labels[0], user_id(user)), None)
-        results.append(Revocation(0, marker.state))
-        # A session may have been adopted before the marker existed.
-        own = yield from _own_handles(user, labels)
-    if own is None:
-        return (yield from revoke_all(user, except_id, no_wait))
-    logger.warning("User %s stays logged in to another app without a namespace. If the apps share their users, give "
-                   "them the same HOLDFAST_NAMESPACE, so that a change to an account applies to all of them.", user)
-    kept = (yield from send("SESSION.GET", except_id, "ANYIP", "NOTOUCH", "FULL")) if except_id else None
-    kept_handle = text(fields(kept)[11]) if kept else None
-    for handle in own:
-        if handle != kept_handle:
-            results.append((yield from revoke(user, handle)))
-    return combine(results)
-
-
-def _own_handles(user: object, labels: Sequence[str]) -> Operation[list[str] | None]:
-    """Returns None unless the user is known to have a session of another app."""
-    try:
-        listed = yield from devices(user, None)
-    except redis.ResponseError as error:
-        if error_code(error) != "OVERLOADED":
-            raise
-        # Logouts are exempt from this limit, and losing one is worse than logging out too many.
-        return None
-    own = [device["handle"] for device in listed if meta_field(device["meta"], "app") in (None, *labels)]
-    return own if len(own) < len(listed) else None
 
 
 def _revocation(reply: Any) -> Revocation:

@@ -28,7 +28,8 @@ class Visitor(NamedTuple):
     def ip_arguments(self) -> list[str]:
         return ["IP", self.ip] if self.ip else []
 
-    def device_arguments(self, label: str) -> list[str]:
+    @property
+    def device_arguments(self) -> list[str]:
         agent = {"userAgent": self.user_agent} if self.user_agent else {}
         remembered = {"remembered": "no"} if self.is_known_unremembered else {}
-        return [*self.ip_arguments, "META", json.dumps({**agent, "app": label, **remembered})]
+        return [*self.ip_arguments, "META", json.dumps({**agent, **remembered})]

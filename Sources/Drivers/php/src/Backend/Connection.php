@@ -62,7 +62,7 @@ final class Connection
 
     public function selector(): ?string
     {
-        return $this->settings->selector();
+        return $this->settings->namespace;
     }
 
     /** Makes the daemon release this connection's locks. The next command reconnects. */

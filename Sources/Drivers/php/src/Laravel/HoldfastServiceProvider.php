@@ -42,7 +42,6 @@ final class HoldfastServiceProvider extends ServiceProvider
             $settings = new Settings($values);
             $settings->guard ??= $guard;
             $settings->logger ??= static fn (string $message) => app('log')->error($message);
-            $settings->label = LaravelLabel::ofRunningApp($settings);
             IgnoredOptions::among($settings, $values, ['user_key', 'guest_ids', 'client_ip']);
             return $settings;
         });

@@ -6,7 +6,6 @@ declare(strict_types=1);
 
 namespace Holdfast\Native;
 
-use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Lifetime;
@@ -216,11 +215,9 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     {
         $this->session?->release();
         $this->usedId = $this->knownUser = $this->owner = null;
-        // The app can change the cookie's name until the session starts.
-        $this->settings->label ??= new AppLabel('php', [], (string) ini_get('session.name'), $this->settings->url);
         $format = new NativeFormat($this->userKey, !PhpSerializer::isSupported(), $this->settings);
         $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
-        // The app can also change its lifetimes until the session starts.
+        // The app can change its lifetimes until the session starts.
         $this->session->useLifetime(Lifetime::ofPhp($this->settings));
         // Even a long-lived worker has to close PHP's session before its next request.
         $this->session->lock->isRenewed = true;

@@ -34,7 +34,7 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
         }
         $container->register(Settings::class, Settings::class)
             ->setFactory([StorageFactory::class, 'settings'])
-            ->setArguments([$values, self::OPTIONS, self::optional('logger'), self::optional('parameter_bag')]);
+            ->setArguments([$values, self::OPTIONS, self::optional('logger')]);
         $container->register(Backend::class, Backend::class)
             ->setFactory([StorageFactory::class, 'backend'])
             ->setArguments([$settings]);

@@ -6,7 +6,6 @@ declare(strict_types=1);
 
 namespace Holdfast\Symfony;
 
-use Holdfast\AppLabel;
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Backends;
 use Holdfast\IgnoredOptions;
@@ -16,8 +15,6 @@ use Holdfast\Session;
 use Holdfast\Settings;
 use Holdfast\Visitor;
 use InvalidArgumentException;
-use Psr\Container\ContainerExceptionInterface;
-use Psr\Container\ContainerInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
@@ -59,14 +56,11 @@ final class StorageFactory implements SessionStorageFactoryInterface
         #[\SensitiveParameter] array $values,
         array $options,
         ?LoggerInterface $logger,
-        ?ContainerInterface $parameters = null,
         bool $hasHandler = false,
     ): Settings {
         $settings = new Settings($values);
         $settings->migratePrefix ??= 'sf_s';
         $settings->logger ??= $logger === null ? null : static fn (string $message) => $logger->error($message);
-        $cookie = $options['name'] ?? session_name();
-        $settings->label = new AppLabel('symfony', [self::secret($parameters)], $cookie, $settings->url);
         $unused = ['guard', 'user_key', 'guest_ids', 'client_ip', 'on_revoke', 'revoke_closed_accounts'];
         IgnoredOptions::among($settings, $values, $unused);
         IgnoredOptions::among($settings, $options, ['sid_length', 'sid_bits_per_character']);
@@ -113,16 +107,6 @@ final class StorageFactory implements SessionStorageFactoryInterface
         $this->isServing = false;
         foreach ($this->storages as $storage => $_) {
             $storage->reset();
-        }
-    }
-
-    /** An app that uses no secret may leave it, or its environment variable, undefined. */
-    private static function secret(?ContainerInterface $parameters): ?string
-    {
-        try {
-            return (string) $parameters?->get('kernel.secret');
-        } catch (ContainerExceptionInterface) {
-            return null;
         }
     }
 

@@ -16,7 +16,6 @@ const cookieOptions = { secret: 'conformance', cookie: { maxAge: 1000 * (number(
 const store = new HoldfastStore({
   url: env.APP_URL,
   sessionNamespace: env.APP_NAMESPACE ?? '-',
-  namespaceSince: env.APP_NAMESPACE_SINCE,
   password: env.APP_PASSWORD,
   protocol: number(env.APP_PROTOCOL),
   timeoutSeconds: number(env.APP_TIMEOUT),

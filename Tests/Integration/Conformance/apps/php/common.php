@@ -15,7 +15,7 @@ function holdfastSettings(): array
 {
     $settings = [];
     $names = ['url', 'password', 'protocol', 'timeout', 'idle', 'lock', 'limit', 'limit_policy', 'bind', 'migrate'];
-    foreach ([...$names, 'namespace', 'namespace_since'] as $name) {
+    foreach ([...$names, 'namespace'] as $name) {
         $settings[$name] = getenv('APP_' . strtoupper($name)) ?: null;
     }
     $settings['namespace'] ??= getenv('APP_NAMESPACE') === false ? '-' : null;

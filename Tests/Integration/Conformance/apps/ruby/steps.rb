@@ -12,7 +12,7 @@ class Steps
     { url: ENV.fetch('APP_URL'), password: ENV.fetch('APP_PASSWORD', nil), protocol: ENV['APP_PROTOCOL']&.to_i,
       timeout: ENV['APP_TIMEOUT']&.to_f, idle_seconds: ENV['APP_IDLE']&.to_i, lock: ENV.key?('APP_LOCK'),
       limit: ENV['APP_LIMIT']&.to_i, limit_policy: ENV.fetch('APP_LIMIT_POLICY', nil), bind: ENV.fetch('APP_BIND', nil),
-      session_namespace: ENV.fetch('APP_NAMESPACE', '-'), namespace_since: ENV.fetch('APP_NAMESPACE_SINCE', nil),
+      session_namespace: ENV.fetch('APP_NAMESPACE', '-'),
       lock_wait: ENV['APP_LOCK_WAIT']&.to_f, migrate: ENV.key?('APP_MIGRATE') && { namespace: 'sess', database: 2 } }
   end
 

@@ -69,8 +69,9 @@ module Holdfast
           visit = Visit.of(CurrentRequest.env)
           kept = visit.tap(&:settle_id) if visit&.users&.intersect?(names)
           invalidate_tokens(client.settings, names) unless is_closed
-          revocation = AutomaticRevocation.new(client, kept)
-          names.each { |name| is_closed ? revocation.revoke_closed(name) : revocation.revoke(name) }
+          # Accounts are often closed in bulk. But only the logout's marker bars an adoption, so it needs the replicas.
+          nowait = is_closed && !client.settings.adopts?
+          names.each { |name| client.log_out_all(name, except: kept&.id_for(name), nowait:) }
           yield kept, names if kept
         rescue Error
           # The client has logged the error. The change is committed, and Devise rejects the sessions.

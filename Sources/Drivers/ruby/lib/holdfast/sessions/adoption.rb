@@ -21,7 +21,6 @@ module Holdfast
 
       def initialize(client, id, data, user = nil)
         @client = client
-        @logouts = AppLogouts.new(client)
         @id = id
         @data = JSON.parse(Payload.generate(data)).compact.except(*Payload::OWN_KEYS)
         IndifferentHash.warn_about_keys(data, client.settings) if data.is_a?(Hash)
@@ -34,7 +33,7 @@ module Holdfast
         links = @other_users.to_h { |user| [user, link_id(user)] }
         created = link(links, **attributes)
         data = links.any? ? @data.merge(Payload::LOGINS_KEY => links) : @data
-        result = @logouts.guard(@id, @user) { |owner| yield JSON.generate(data), owner }
+        result = yield JSON.generate(data), @user
         discard(created)
         result
       rescue Error => e
@@ -57,8 +56,7 @@ module Holdfast
       def link(links, idle:, **attributes)
         idle = LinkedLogins.outlasting(idle)
         links.filter_map do |user, id|
-          result = @logouts.guard(id, user) { @client.adopt(LinkedLogins::DATA, id:, user: _1, idle:, **attributes) }
-          id if result == :created
+          id if @client.adopt(LinkedLogins::DATA, id:, user:, idle:, **attributes) == :created
         end
       end
     end

@@ -28,7 +28,7 @@ module Holdfast
       # Sends any command. Returns the reply in its RESP2 shape, and raises redis-rb's errors.
       def ask(*command)
         name = command.first.to_s.upcase
-        prefix = ['SESSION.IN', labeled_selector] if settings.selector && name.match?(/\ASESSION\.(?!IN\z)/)
+        prefix = ['SESSION.IN', settings.selector] if settings.selector && name.match?(/\ASESSION\.(?!IN\z)/)
         reply = @backend.call([*prefix, *command.map(&:to_s)])
         flatten(reply, keeps_names: !name.match?(/\ASESSION\.(?!LOGIN|STATS)/))
       end
@@ -150,8 +150,6 @@ module Holdfast
       private
 
       def stored(reply) = Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), *reply.values_at(3, 4, HANDLE_INDEX))
-
-      def labeled_selector = [settings.selector, *(settings.known_label if settings.namespace.adopts?)].join(',')
 
       # Turns `ip: '::1', login: true, user: nil` into `IP ::1 LOGIN`.
       def call(*command, is_logged: true, **options)

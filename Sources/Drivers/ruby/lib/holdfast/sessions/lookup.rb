@@ -55,7 +55,7 @@ module Holdfast
       # The users of another namespace are different people.
       def current_users
         visit = Visit.of(@request.env)
-        visit && visit.settings.namespace&.name == @client.settings.namespace&.name ? visit.users : []
+        visit && visit.settings.namespace == @client.settings.namespace ? visit.users : []
       end
 
       def other_device(id)

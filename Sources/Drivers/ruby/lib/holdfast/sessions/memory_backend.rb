@@ -28,7 +28,7 @@ module Holdfast
       @all = { nil => SHARED }
       @all_mutex = Mutex.new
 
-      def self.for(settings) = @all_mutex.synchronize { @all[settings.namespace&.name] ||= new }
+      def self.for(settings) = @all_mutex.synchronize { @all[settings.namespace] ||= new }
 
       def call(command)
         name, first, *rest = command

@@ -12,7 +12,7 @@ module Holdfast
       def initialize(env, settings)
         @env = env
         @outer = env[Visit::KEY]
-        @is_foreign = !@outer.nil? && @outer.settings.namespace&.name != settings.namespace&.name
+        @is_foreign = !@outer.nil? && @outer.settings.namespace != settings.namespace
         @inherits = !@outer.nil? && !@is_foreign && !session.nil?
         @is_same_session = @inherits && same_session?(settings)
       end

@@ -18,9 +18,9 @@ module Holdfast
         nil
       end
 
-      def self.meta(request, label)
+      def self.meta(request)
         agent = request.user_agent&.dup&.force_encoding(Encoding::UTF_8)&.scrub
-        JSON.generate({ userAgent: agent&.slice(0, USER_AGENT_LENGTH_MAX), app: label }.compact)
+        JSON.generate({ userAgent: agent&.slice(0, USER_AGENT_LENGTH_MAX) }.compact)
       end
     end
   end

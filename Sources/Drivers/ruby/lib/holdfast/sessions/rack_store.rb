@@ -23,7 +23,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
   private_constant :ClearRevokesId
 
   def initialize(app, options = {})
-    @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new({ key: Rack::RACK_SESSION, **options }))
+    @client = Holdfast::Sessions::Client.new(Holdfast::Sessions::Settings.new(options))
     @client.settings.require_known_logins
     Holdfast::Sessions::Helpers.client = @client
     @has_same_site = options.key?(:same_site)

@@ -76,7 +76,9 @@ module Holdfast
           [name, value]
         end
         @endpoint = parse_address unless memory?
-        @namespace = Namespace.parse(self[:session_namespace], self[:namespace_since])
+        namespace = Namespace.parse(self[:session_namespace])
+        @namespace = (namespace unless namespace == Namespace::UNNAMED)
+        Namespace.reject_since(self[:namespace_since])
         IgnoredOptions.warnings(options, self).each { |message| warn_once(message) }
         if self[:user_key] && self[:user_from]
           raise ArgumentError, 'holdfast-sessions: set either the option user_key or user_from, not both'
@@ -110,12 +112,7 @@ module Holdfast
       def name = memory? ? MEMORY_URL : @endpoint[:path] || "#{@endpoint[:host]}:#{@endpoint[:port]}"
 
       # The in-memory backend needs none, because each namespace has its own.
-      def selector = (namespace&.selector unless memory?)
-
-      def label = @label ||= AppLabel.of(self)
-
-      # Without Rails' secret or the option `key`, a job cannot know the label that the middleware uses.
-      def known_label = (label if @options[:key] || label.start_with?('rails:'))
+      def selector = (namespace unless memory?)
 
       def cookie_name = (@options[:key] || 'rack.session').to_s
 
@@ -149,7 +146,7 @@ module Holdfast
       end
 
       # Whether users can have sessions that await adoption, which are not listed.
-      def adopts? = [migration, fallback, namespace&.adopts?].any?
+      def adopts? = [migration, fallback].any?
 
       # The options for Redis.new. Giving a URL keeps redis-rb from taking a password or database from REDIS_URL.
       def redis_options

@@ -1,28 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-// Namespaces, app labels and ignored options. The conformance scenarios cover what a browser can see of them.
+// Namespaces and ignored options. The conformance scenarios cover what a browser can see of them.
 'use strict';
 const assert = require('node:assert/strict');
-const crypto = require('node:crypto');
 const { once } = require('node:events');
 const net = require('node:net');
 const { test } = require('node:test');
 const { inspect } = require('node:util');
 const { call, connect, newStore, site, unique, until } = require('./support');
 
-// A time without a zone must not be read as local time.
-process.env.TZ = 'Asia/Tokyo';
-
 const who = (request) => request.user;
-const digest = (key) => crypto.createHmac('sha256', key).update('holdfast app label').digest('hex');
-const label = (key) => `express:${digest(key).slice(0, 8)}`;
 
-async function logIn({ browser }, user, headers) {
+async function logIn({ browser }, user) {
   const visitor = browser();
   const page = (request) => call(request, 'login', user).then(() => request.sessionID);
-  return Object.assign(visitor, { id: (await visitor.visit(page, headers)).value });
+  return Object.assign(visitor, { id: (await visitor.visit(page)).value });
 }
 
-test('the selector has the name and the time in Unix seconds', async () => {
+test('commands name the namespace', async () => {
   async function prefix(options) {
     const sent = [];
     await newStore({ sendCommand: async (command) => sent.push(...command) }, options).destroy('id');
@@ -30,22 +24,17 @@ test('the selector has the name and the time in Unix seconds', async () => {
   }
   assert.deepEqual(await prefix({ sessionNamespace: '-', namespaceSince: '' }), []);
   assert.deepEqual(await prefix({ sessionNamespace: '0' }), ['SESSION.IN', '0']);
-  for (const namespaceSince of ['2030-01-01', '2030-01-01T00:00', '2030-01-01 00:00:00.9Z', '2030-01-01T05:30:00+05:30',
-    '2029-12-31T23:00-01', new Date(1_893_456_000_900)]) {
-    assert.deepEqual(await prefix({ sessionNamespace: 'a.B_-', namespaceSince }), ['SESSION.IN', 'a.B_-@1893456000']);
+});
+
+test('an invalid name is a configuration error', () => {
+  for (const sessionNamespace of ['-a', 'a:b', 'a@1', '{a}', 'a\n', 'ü', 'a'.repeat(65), 1]) {
+    assert.throws(() => newStore('memory://', { sessionNamespace }), /option sessionNamespace must/);
   }
 });
 
-test('an invalid name or time is a configuration error', () => {
-  const create = (options) => () => newStore('memory://', options);
-  for (const namespace of ['-a', 'a:b', 'a@1', '{a}', 'a\n', 'ü', 'a'.repeat(65), 1]) {
-    assert.throws(create({ sessionNamespace: namespace, namespaceSince: '2030-01-01' }), /option sessionNamespace must/);
-  }
-  for (const namespaceSince of ['x', '2030-02-30', '2030-13-01', '2030-01-01T25:00', '1969-01-01', new Date(NaN), 5,
-    new Date(1_893_456_000), new Date(1_893_456_000e6)]) {
-    assert.throws(create({ sessionNamespace: 'a', namespaceSince }), /option namespaceSince must/);
-  }
-  assert.throws(create({ namespaceSince: '2030-01-01' }), /requires a name in the option sessionNamespace/);
+test('no store starts with namespaceSince', () => {
+  assert.throws(() => newStore('memory://', { sessionNamespace: 'a', namespaceSince: '2020-01-01' }),
+    /namespaceSince.*on 1.3, keep the name/);
 });
 
 test('the option namespace is ignored with a warning, as a leftover from another store', async () => {
@@ -115,20 +104,6 @@ for (const [backend, url] of [['the daemon', process.env.APP_URL], ['memory://',
   });
 }
 
-test('a watch from before the switch to a namespace sees a revocation after it', async (t) => {
-  const user = unique();
-  const { id, cookie } = await logIn(await site(t), user);
-  const namespaceSince = new Date(Date.now() + 2000);
-  const { store, browser } = await site(t, { sessionNamespace: unique(), namespaceSince });
-  const onEnd = t.mock.fn();
-  store.watch(id, onEnd);
-  assert.equal(await browser(cookie).read(who), user);
-  await until(() => Date.now() > namespaceSince.getTime() + 100);
-  assert.equal(await browser(cookie).read(who), user);
-  await store.destroy(id);
-  await until(() => onEnd.mock.calls.length === 1);
-});
-
 test('a lock holds only in its namespace, even on a shared client', async (t) => {
   const client = await connect(t);
   const [shop, blog] = await Promise.all([0, 1].map(() => site(t, { client, sessionNamespace: unique(), lock: true })));
@@ -147,28 +122,16 @@ test('length() counts one namespace, and clear() is refused there', async (t) =>
   assert.deepEqual(await Promise.all(visitors.map((each) => each.read(who))), [user, user, user]);
 });
 
-test("a previous store's sessions are adopted into the namespace, with a label", async (t) => {
+test("a previous store's sessions are adopted into the namespace", async (t) => {
   const [client, user] = [await connect(t), unique()];
   const data = { cookie: {}, passport: { user } };
   for (const options of [{ migrate: true }, { fallback: { since: new Date(), read: () => ({ data }) } }]) {
     const [id, { store }] = [unique(), await site(t, { sessionNamespace: unique(), ...options })];
     await client.sendCommand(['SET', `sess:${id}`, JSON.stringify(data), 'EX', '600']);
     assert.deepEqual(await store.get(id), data);
-    assert.deepEqual((await store.devices(user)).map(({ meta }) => JSON.parse(meta)), [{ app: label('test') }]);
+    assert.equal((await store.devices(user)).length, 1);
   }
   assert.deepEqual(await newStore(client).devices(user), []);
-});
-
-test('the label comes from the current secret, or else from the cookie name and the database', async (t) => {
-  for (const [options, headers, expected] of [
-    [{}, { 'user-agent': 'phone' }, { userAgent: 'phone', app: label('test') }],
-    [{ middleware: { secret: ['new', 'test'] } }, {}, { app: label('new') }],
-    [{ isBare: true, url: `${process.env.APP_PASSWORD_URL}/3` }, {}, { app: label('connect.sid:3') }],
-  ]) {
-    const [app, user] = [await site(t, options), unique()];
-    await logIn(app, user, headers);
-    assert.deepEqual((await app.store.devices(user)).map(({ meta }) => JSON.parse(meta)), [expected]);
-  }
 });
 
 test('each ignored option is logged once, without its value', () => {

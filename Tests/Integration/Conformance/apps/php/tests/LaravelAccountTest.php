@@ -50,85 +50,42 @@ function subRequests(): array
 }
 
 runTests([
-    'an automatic revocation spares an equal user id of another app' => function (): void {
+    'an automatic revocation ends the other sessions, also those with a label' => function (): void {
         $changes = [
             [fn () => changePassword(), true], [fn () => Auth::logoutOtherDevices('first'), true],
             [fn () => Auth::user()->delete(), false],
         ];
         foreach ($changes as [$change, $keepsCurrent]) {
             $user = newName();
-            $foreign = logIn(worker(['app.key' => str_repeat('f', 32)]), $user);
-            $earlier = logIn(worker(['app.key' => $oldKey = str_repeat('o', 32)]), $user);
-            $unlabeled = command('SESSION.CREATE', '', 'USER', $user)[0];
-            $site = site($user, ['app.previous_keys' => [$oldKey]]);
+            $labeled = command('SESSION.CREATE', '', 'USER', $user, 'META', '{"app":"laravel:00000000"}')[0];
+            $site = site($user);
             [$current, $phone] = [logIn($site, $user), logIn($site, $user)];
             same(200, $site($current, $change)->status);
-            same([true, $keepsCurrent, false, false, false], array_map(
+            same([$keepsCurrent, false, false], array_map(
                 fn (string $id) => command('SESSION.GET', $id) !== null,
-                [$foreign, $current, $phone, $earlier, $unlabeled]
+                [$current, $phone, $labeled]
             ));
         }
     },
-    'an automatic revocation stays in its app before and after it has a namespace' => function (): void {
-        foreach ([null, time() + 86400] as $since) {
-            logIn(worker(['app.key' => $key = str_repeat('f', 32)]), $user = newName());
-            $site = site($user, ['holdfast.namespace' => 'shop', 'holdfast.namespace_since' => $since]);
-            $phone = logIn($site, $user);
-            same(200, $site(logIn($site, $user), fn () => [changePassword(), Auth::logout()])->status);
-            same([null, [label('laravel', $key)]], [$site($phone, fn () => Auth::id())->result, labelsOf($user)]);
-        }
+    'an automatic revocation stays in its namespace' => function (): void {
+        logIn(worker(), $user = newName());
+        $phone = logIn($site = site($user, ['holdfast.namespace' => 'shop']), $user);
+        same(200, $site(logIn($site, $user), fn () => [changePassword(), Auth::logout()])->status);
+        same([null, 1], [$site($phone, fn () => Auth::id())->result, deviceCount($user)]);
     },
-    'without another app, a password change also bars the previous store' => function (): void {
+    'the app does not start with HOLDFAST_NAMESPACE_SINCE' => function (): void {
+        $_SERVER['HOLDFAST_NAMESPACE_SINCE'] = '2020-01-01';
+        try {
+            $values = require getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/config/holdfast.php';
+        } finally {
+            unset($_SERVER['HOLDFAST_NAMESPACE_SINCE']);
+        }
+        $message = thrown(InvalidArgumentException::class, fn () => new Holdfast\Settings($values));
+        same(true, str_contains($message, 'HOLDFAST_NAMESPACE_SINCE'));
+    },
+    'a password change also bars the previous store' => function (): void {
         ($site = site($user = newName()))(logIn($site, $user), fn () => changePassword());
         same(false, backend()->adopt(newName(), '', TIMES + ['USER' => [$user]]));
-    },
-    'with another app, a password change bars only the previous stores of its own app' => function (): void {
-        logIn(worker($other = ['app.key' => str_repeat('f', 32)]), $user = newName());
-        $data = command('SESSION.GET', $current = logIn($site = site($user), $user))[0];
-        $site($current, fn () => changePassword());
-        $named = ['holdfast.namespace' => 'shop', 'holdfast.namespace_since' => time() - 1];
-        foreach ([[[], null], [$named, null], [$other, $user]] as [$config, $expected]) {
-            [$inTable, $inRedis] = [bin2hex(random_bytes(20)), bin2hex(random_bytes(20))];
-            command('SET', "old:$inRedis", serialize($data), 'EX', '600');
-            $site = site($user, $config + [
-                'holdfast.fallback' => $store = fallback([$inTable => $data]), 'holdfast.since' => time(),
-                'holdfast.migrate' => true, 'holdfast.migrate_prefix' => 'old:', 'holdfast.migrate_database' => 0,
-            ]);
-            foreach ([$inTable, $inRedis] as $id) {
-                same([$expected], $site($id, fn () => [Auth::id()])->result);
-            }
-            same([[], 0], [$store->rows, command('EXISTS', "old:$inRedis")]);
-        }
-    },
-    'a revocation covers a concurrent adoption, even one that is not confirmed' => function (): void {
-        foreach ([[null, 200], ['UNREPLICATED', 503], ['UNCERTAIN', 503]] as [$code, $status]) {
-            $data = command('SESSION.GET', logIn(site($user = newName()), $user))[0];
-            $marker = null;
-            $revokeFirst = function (string $request) use ($code, &$marker): ?string {
-                $marker = preg_match('/holdfast-logout:\w+/', $request, $match) ? $match[0] : $marker;
-                if (!preg_match('/SESSION.CREATE.*META/s', $request) || !str_contains($request, 'IFNOTREVOKED')) {
-                    return null;
-                }
-                command('SESSION.LOGOUTALL', $marker);
-                fwrite($daemon = stream_socket_client('unix://' . getenv('APP_URL')), $request);
-                $reply = fread($daemon, 65536);
-                return $code === null ? $reply : "-$code x\r\n";
-            };
-            withServer(relay($revokeFirst), function (string $path) use ($user, $data, $status): void {
-                $previous = ['holdfast.fallback' => fallback([$id = newName() => $data]), 'holdfast.since' => time()];
-                same($status, site($user, ['holdfast.url' => $path] + $previous)($id, fn () => Auth::id())->status);
-                same([null], [site($user)($id, fn () => Auth::id())->result]);
-            });
-        }
-    },
-    'a revocation warns if it skips another app, and covers all apps in a shared namespace' => function (): void {
-        foreach ([['-', 1], ['shared', 0]] as [$name, $count]) {
-            $config = ['holdfast.namespace' => $name, 'holdfast.logger' => [$log = new ArrayObject(), 'append']];
-            logIn(worker($config + ['app.key' => str_repeat('f', 32)]), $user = newName());
-            ($site = site($user, $config))(logIn($site, $user), fn () => changePassword());
-            same($count, count(preg_grep('/the same "namespace"/', (array) $log)));
-            same($count + 1, count(backend(['namespace' => $name])->sessionsOf($user)));
-        }
     },
     'deleting a user without sessions prevents a later adoption' => function (): void {
         foreach ([[], ['holdfast.fallback' => fallback([]), 'holdfast.since' => time()]] as $config) {
@@ -138,7 +95,7 @@ runTests([
     },
     'an app can keep the sessions of deleted users' => function (): void {
         $id = logIn($site = site($user = newName(), ['holdfast.revoke_closed_accounts' => false]), $user);
-        same([200, 1], [$site($id, fn () => Auth::user()->delete())->status, count(labelsOf($user))]);
+        same([200, 1], [$site($id, fn () => Auth::user()->delete())->status, deviceCount($user)]);
     },
     'a deletion revokes all sessions if it lasts, and keeps the data of the request' => function (): void {
         $cases = [
@@ -151,7 +108,7 @@ runTests([
         foreach ($cases as [$count, $delete]) {
             logIn($site = site($user = newName(), ['holdfast.on_revoke' => [Account::class, 'findOrFail']]), $user);
             $id = $site(logIn($site, $user), fn ($session) => [$delete(Auth::user()), $session->flash('a', 1)])->id;
-            same([$count, 1], [count(labelsOf($user)), $site($id, fn () => session('a'))->result]);
+            same([$count, 1], [deviceCount($user), $site($id, fn () => session('a'))->result]);
         }
     },
     'a sub-request keeps the session, its binding and its single device' => function (): void {
@@ -164,7 +121,7 @@ runTests([
                 foreach ([fn () => [$subRequest(), $step()], fn () => [$step(), $subRequest()]] as $page) {
                     $id = $visit($id, $page)->id;
                     same([$user, 'book'], $visit($id, fn () => [Auth::id(), session('cart')])->result);
-                    same([1, false], [count(labelsOf($user)), isLocked($id)]);
+                    same([1, false], [deviceCount($user), isLocked($id)]);
                 }
             }
         }
@@ -174,7 +131,7 @@ runTests([
         $return = fn () => array_map([session(), 'setId'], [newName(), session()->getId()]);
         foreach ([...subRequests(), $return] as $detour) {
             $id = $site(logIn($site, $user), fn () => [command('SESSION.LOGOUTALL', $user), $detour()])->id;
-            same([null, []], [$site($id, fn () => Auth::id())->result, labelsOf($user)]);
+            same([null, 0], [$site($id, fn () => Auth::id())->result, deviceCount($user)]);
         }
     },
     'a sub-request without a session leaves the lock held' => function (): void {

@@ -31,24 +31,19 @@ runTests([
             same(1, preg_match('/"namespace".*"shop".*"-"/', thrown(InvalidArgumentException::class, $start)));
         }
     },
-    'names and times are validated' => function (): void {
-        date_default_timezone_set('Asia/Tokyo');
-        $selector = fn (mixed $name, mixed $since = null): ?string
-            => (new Settings(['namespace' => $name, 'namespace_since' => $since]))->selector();
-        same([null, '0', 'A.b_c-1'], [$selector('-', ''), $selector('0'), $selector('A.b_c-1')]);
-        $texts = ['2030-01-01', '2030-01-01T00:00', '2030-01-01T00:00:00.5Z', '2030-01-01 02:00:00+02:00'];
-        foreach ([...$texts, 1893456000, new DateTime('2030-01-01 09:00')] as $time) {
-            same('shop@1893456000', $selector('shop', $time));
-        }
+    'names are validated' => function (): void {
+        $parse = fn (mixed $name): ?string => (new Settings(['namespace' => $name]))->namespace;
+        same([null, '0', 'A.b_c-1'], array_map($parse, ['-', '0', 'A.b_c-1']));
         foreach (["shop\n", '-a', 'a@1', '{a}', 'a:b', str_repeat('a', 65), true] as $name) {
-            thrown(InvalidArgumentException::class, fn () => $selector($name));
+            thrown(InvalidArgumentException::class, fn () => $parse($name));
         }
-        foreach ([1893456000000, 20300101] as $implausible) {
-            thrown(InvalidArgumentException::class, fn () => $selector('a', $implausible));
-        }
-        thrown(InvalidArgumentException::class, fn () => $selector('-', '2030-01-01'));
-        foreach ([['', '2030-01-01'], ['a', 'tomorrow'], ['a', '2030-02-30'], ['a', '2030-13-01'], ['a', -1]] as $bad) {
-            thrown(InvalidArgumentException::class, fn () => $selector(...$bad));
+    },
+    'no driver starts with namespace_since' => function (): void {
+        $start = fn () => new PhpSessions(['namespace' => 'shop', 'namespace_since' => '2020-01-01'] + REQUIRED);
+        $message = thrown(InvalidArgumentException::class, $start);
+        same(1, preg_match('/"namespace_since".*on 1.3, keep the name/', $message));
+        foreach ([null, '', false] as $unset) {
+            same('shop', (new Settings(['namespace' => 'shop', 'namespace_since' => $unset]))->namespace);
         }
     },
     'no session, lock, limit, logout or count crosses between apps' => function (): void {
@@ -97,17 +92,6 @@ runTests([
                 $message = thrown(HoldfastException::class, fn () => $use($app));
                 same([true, false], [str_contains($message, 'upgrade holdfastd'), str_contains($message, $id)]);
             });
-        }
-    },
-    'an automatic revocation goes ahead without the list only after OVERLOADED' => function (): void {
-        foreach (['OVERLOADED' => 0, 'NOMASTER' => 1] as $code => $left) {
-            command('SESSION.CREATE', 'a|i:1;', 'USER', $user = newName());
-            $refuse = fn (string $request) => str_contains($request, 'SESSION.LIST') ? "-$code try again\r\n" : null;
-            withServer(relay($refuse), function (string $path) use ($user, $left): void {
-                $revoke = fn () => (new PhpSessions(REQUIRED + ['url' => $path]))->revokeAutomatically($user);
-                $left ? thrown(HoldfastException::class, $revoke) : $revoke();
-            });
-            same($left, count(backend()->sessionsOf($user)));
         }
     },
     'each ignored part of the URL is logged once, without its value' => function (): void {

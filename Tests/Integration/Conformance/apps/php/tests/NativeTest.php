@@ -147,12 +147,6 @@ runTests([
         page($id, 'unset($_SESSION["user_id"]);');
         same(null, command('SESSION.GET', $id));
     },
-    'the label comes from the name of the cookie' => function (): void {
-        foreach ([true, false] as $isUnbuffered) {
-            page(null, '$sessions->login("' . ($user = newName()) . '");', $isUnbuffered);
-            same([label('php', 'PHPSESSID:0')], labelsOf($user));
-        }
-    },
     'a login after output stores no identity under the old id' => function (): void {
         $id = page(null, '$_SESSION["a"] = 1;')->id;
         page($id, 'ob_end_flush(); echo "page"; $_SESSION["user_id"] = 7;');

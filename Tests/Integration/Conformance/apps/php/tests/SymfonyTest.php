@@ -12,7 +12,6 @@ use Holdfast\Symfony\StorageFactory;
 use Holdfast\Symfony\SymfonyFormat;
 use Holdfast\Symfony\SymfonySessions;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
-use Symfony\Component\DependencyInjection\ParameterBag\ContainerBag;
 use Symfony\Component\EventDispatcher\EventDispatcher;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
@@ -92,20 +91,15 @@ runTests([
         same(false, get($id, "/ready?user=$user&password=right")->cookie);
         same([true, null], [get($id, '/logout')->cookie->isCleared(), command('SESSION.GET', $id)]);
     },
-    'the label comes from the secret' => function (): void {
-        steps(null, ['login', $user = newName()]);
-        same([label('symfony', 'conformance')], labelsOf($user));
-    },
-    'ignored options are logged, and the secret is optional' => function (): void {
+    'ignored options are logged' => function (): void {
         [$container, $log] = [new ContainerBuilder(), new ArrayObject()];
         $container->setParameter('session.storage.options', ['sid_length' => 48]);
-        $container->set('parameter_bag', new ContainerBag($container));
         $container->setAlias('session.storage.factory', 'holdfast.storage_factory');
         $container->setAlias('session.handler', 'app.handler');
         $container->register('session.factory')->setArguments([null, null, null]);
         (new HoldfastExtension())->load([['user_key' => 'id', 'logger' => [$log, 'append']]], $container);
         (new HoldfastExtension())->process($container);
-        same(label('symfony', 'PHPSESSID:0'), $container->get(Settings::class)->label->current());
+        $container->get(Settings::class);
         same(['user_key', 'sid_length', 'handler_id'], quotedNames($log));
     },
     'a failed login is counted' => function (): void {

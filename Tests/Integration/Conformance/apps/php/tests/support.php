@@ -207,15 +207,9 @@ function serve(string $script): string
     return $url[0];
 }
 
-function label(string $framework, string $key): string
+function deviceCount(string $user): int
 {
-    return "$framework:" . substr(hash_hmac('sha256', 'holdfast app label', $key), 0, 8);
-}
-
-/** @return list<?string> The label of each of the user's unnamed sessions. */
-function labelsOf(string $user): array
-{
-    return array_map(fn (array $row) => json_decode($row['meta'] ?? '')->app ?? null, backend()->sessionsOf($user));
+    return count(backend()->sessionsOf($user));
 }
 
 /** @return list<string> The first quoted name in each message. */

@@ -14,7 +14,7 @@ LEGACY_DATABASE = 2
 LEGACY_URL = f"unix://{os.environ['APP_URL']}?db={LEGACY_DATABASE}"
 
 _TYPES = {"url": str, "password": str, "protocol": int, "timeout": float, "lock": bool, "lock_wait": float,
-          "limit": int, "limit_policy": str, "bind": str, "namespace": str, "namespace_since": str}
+          "limit": int, "limit_policy": str, "bind": str, "namespace": str}
 OPTIONS = {name: kind(os.environ[f"APP_{name.upper()}"]) for name, kind in _TYPES.items()
            if f"APP_{name.upper()}" in os.environ}
 # An empty variable means that the app passes no namespace.

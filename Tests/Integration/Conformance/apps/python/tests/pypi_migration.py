@@ -45,13 +45,13 @@ class DjangoTests(unittest.TestCase):
                 self.assertEqual((previous.exists(key), holdfast_django.logout_everywhere(user).count), (0, 1))
 
     @migrating_from(BUILT_IN)
-    def test_a_password_change_bars_the_previous_key_although_another_app_has_the_user_id(self):
-        support.create("{}", "USER", (user := new_user()).pk, "META", '{"app":"rails:00000000"}')
+    def test_a_password_change_bars_the_previous_key(self):
+        user = new_user()
         session_id, key = cached_session(_auth_user_id=str(user.pk))
         user.set_password("new")
         user.save()
         self.assertEqual(Browser(session_id).text(lambda request: dict(request.session)), "{}")
-        self.assertEqual((previous.exists(key), len(holdfast_django.devices(user))), (0, 1))
+        self.assertEqual((previous.exists(key), len(holdfast_django.devices(user))), (0, 0))
 
     def test_unusable_keys_are_left_unchanged(self):
         # The second case shows that a JSON cache is never unpickled.

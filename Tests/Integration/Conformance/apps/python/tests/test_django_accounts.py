@@ -1,15 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The revocations that follow a change to a Django user."""
-import contextlib
-import contextvars
 import itertools
 import threading
 import unittest
 from datetime import date
 from unittest import mock
 
-import django
-import redis
 import support
 from django.contrib import auth
 from django.db import transaction
@@ -18,7 +14,7 @@ from django.db.models.signals import post_delete
 from django.test import override_settings
 from django_site import Browser, new_user
 
-from holdfast_django import SessionStore, devices, on_revocation
+from holdfast_django import devices, on_revocation
 from holdfast_sessions import FallbackSession, django_settings
 from holdfast_sessions.client import Client
 
@@ -62,15 +58,9 @@ def delete_through_proxy(user):
     Customer.objects.filter(pk=user.pk).delete()
 
 
-def shared_user():
-    """Returns a user whose id also has a session in another app."""
-    support.create("{}", "USER", (user := new_user()).pk, "META", '{"app":"rails:00000000"}')
-    return user
-
-
-def adopted_user(key, **settings):
+def adopted_user(key):
     with override_settings(HOLDFAST_FALLBACK=lambda _: FallbackSession({auth.SESSION_KEY: key}),
-                           HOLDFAST_FALLBACK_SINCE=date.today(), **settings):
+                           HOLDFAST_FALLBACK_SINCE=date.today()):
         return user_of(Browser(support.unique()))
 
 
@@ -83,21 +73,6 @@ def just_before(words, action):
             pending.pop()()
         return call(client, arguments, backend)
     return mock.patch.object(Client, "_execute", intercept)
-
-
-@contextlib.contextmanager
-def unconfirmed(words, code):
-    """Executes the commands that have these arguments, but replaces their replies with an error. Yields their list."""
-    commands, call = [], Client._execute
-
-    def intercept(client, arguments, backend):
-        reply = call(client, arguments, backend)
-        if all(word in arguments for word in words):
-            commands.append(arguments)
-            raise redis.ResponseError(f"{code} x")
-        return reply
-    with mock.patch.object(Client, "_execute", intercept):
-        yield commands
 
 
 CHANGES = (change_password, disable_password, deactivate, delete, delete_through_proxy)
@@ -134,22 +109,6 @@ class AccountTests(unittest.TestCase):
     def test_a_backend_that_admits_inactive_users_keeps_their_sessions(self):
         logged_in(user := new_user())
         deactivate(user)
-        self.assertEqual(len(devices(user)), 1)
-
-    def test_a_revocation_is_sent_even_if_the_daemon_is_too_busy_to_list(self):
-        logged_in(user := new_user())
-        relay = support.Relay(self)
-        relay.reject, relay.error = "SESSION.LIST", "OVERLOADED try again"
-        with override_settings(HOLDFAST_URL=relay.path):
-            change_password(user)
-        self.assertEqual(devices(user), [])
-
-    def test_any_other_failure_to_list_is_a_failed_revocation(self):
-        logged_in(user := new_user())
-        relay = support.Relay(self)
-        relay.reject, relay.error = "SESSION.LIST", "NOMASTER no master"
-        with override_settings(HOLDFAST_URL=relay.path), self.assertLogs("holdfast_sessions"):
-            change_password(user)
         self.assertEqual(len(devices(user)), 1)
 
     def test_a_user_that_cannot_be_inspected_is_still_saved(self):
@@ -247,88 +206,36 @@ class BulkTests(unittest.TestCase):
         self.assertEqual([len(devices(key)) for key in keys], [0, 1, 0])
 
 
-class TwoAppTests(unittest.TestCase):
-    def test_revocation_warns_if_it_skips_another_app_and_covers_all_apps_in_a_shared_namespace(self):
-        with self.assertLogs("holdfast_sessions", "WARNING") as log:
-            change_password(shared_user())
-            with override_settings(HOLDFAST_NAMESPACE="shared"):
-                with override_settings(SECRET_KEY="another"):
-                    logged_in(user := new_user())
-                change_password(user)
-                self.assertEqual(devices(user), [])
-        self.assertEqual(["the same HOLDFAST_NAMESPACE" in line for line in log.output], [True])
-
-    def check_other_app_is_spared(self, own, other):
+class ScopeTests(unittest.TestCase):
+    def test_an_app_in_another_namespace_is_spared(self):
         for url, change in itertools.product(support.BACKENDS, CHANGES):
             with self.subTest(change.__name__, url=url), override_settings(HOLDFAST_URL=url):
                 key = str((user := new_user()).pk)
-                with override_settings(**other):
+                with override_settings(HOLDFAST_NAMESPACE="admin"):
                     unrelated = logged_in(user)
-                with override_settings(**own):
+                with override_settings(HOLDFAST_NAMESPACE="shop"):
                     browser = logged_in(user)
                     change(user)
                     self.assertEqual(user_of(browser), "None")
-                with override_settings(**other):
+                with override_settings(HOLDFAST_NAMESPACE="admin"):
                     self.assertEqual(user_of(unrelated), key)
 
-    def test_an_app_with_another_secret_is_spared(self):
-        self.check_other_app_is_spared({}, {"SECRET_KEY": "another"})
+    def test_a_revocation_covers_the_labeled_sessions_of_earlier_drivers(self):
+        for change in CHANGES:
+            with self.subTest(change.__name__):
+                labeled = support.create("{}", "USER", (user := new_user()).pk, "META", '{"app":"django:00000000"}')
+                change(user)
+                self.assertIsNone(support.call("SESSION.GET", labeled))
 
-    def test_an_app_in_another_namespace_is_spared(self):
-        self.check_other_app_is_spared({"HOLDFAST_NAMESPACE": "shop"}, {"HOLDFAST_NAMESPACE": "admin"})
-
-    def test_labels_apply_until_the_namespace_starts(self):
-        self.check_other_app_is_spared({"HOLDFAST_NAMESPACE": "shop", "HOLDFAST_NAMESPACE_SINCE": "2100-01-01"},
-                                       {"SECRET_KEY": "another"})
-
-    def test_unlabeled_sessions_and_previous_secrets_count_as_the_apps_own(self):
-        browser = logged_in(user := new_user())
-        with override_settings(SECRET_KEY="previous"):
-            previous = logged_in(user).session_id
-        unlabeled = support.create("{}", "USER", user.pk)
-        foreign = support.create("{}", "USER", user.pk, "META", '{"app":"rails:00000000"}')
-        with override_settings(SECRET_KEY_FALLBACKS=["previous"]):
-            browser.text(lambda request: change_password(request.user))
-        live = [bool(support.call("SESSION.GET", each)) for each in (browser.session_id, foreign, previous, unlabeled)]
-        self.assertEqual(live, [True, True, False, False])
-
-    def test_only_the_apps_own_sessions_are_barred_from_migration(self):
-        own = ({}, {"HOLDFAST_NAMESPACE": "shop", "HOLDFAST_NAMESPACE_SINCE": date.today()},
-               {"SECRET_KEY": "next", "SECRET_KEY_FALLBACKS": [django.conf.settings.SECRET_KEY]})
+    def test_a_revocation_bars_migration(self):
         for change in (change_password, deactivate, delete):
-            key = str((user := shared_user()).pk)
+            key = str((user := new_user()).pk)
             self.assertEqual(adopted_user(key), key)
             change(user)
-            self.assertEqual([adopted_user(key, **settings) for settings in own], ["None"] * 3)
-            self.assertEqual(adopted_user(key, SECRET_KEY="another"), key)
-
-    def test_a_revocation_covers_a_concurrent_migration(self):
-        key = str((user := shared_user()).pk)
-        with just_before(("SESSION.CREATE", "META"), lambda: contextvars.Context().run(delete, user)):
             self.assertEqual(adopted_user(key), "None")
-
-    def test_a_revocation_covers_a_concurrent_migration_that_is_not_confirmed(self):
-        for code in ("UNREPLICATED", "UNCERTAIN"):
-            key = str((user := shared_user()).pk)
-            with (self.subTest(code), unconfirmed(("SESSION.CREATE", "META"), code) as commands,
-                  just_before(("SESSION.CREATE", "META"), lambda user=user: contextvars.Context().run(delete, user))):
-                with override_settings(HOLDFAST_FALLBACK=lambda _, key=key: FallbackSession({auth.SESSION_KEY: key}),
-                                       HOLDFAST_FALLBACK_SINCE=date.today()):
-                    with self.assertRaisesRegex(redis.ResponseError, code):
-                        SessionStore(support.unique()).load()
-                self.assertIsNone(support.call("SESSION.GET", commands[0][commands[0].index("ID") + 1]))
 
     def test_a_rotation_keeps_the_apps_own_metadata(self):
         browser = logged_in(user := new_user())
         support.call("SESSION.TOUCH", browser.session_id, "META", meta := '{"name":"Kitchen"}')
         browser.text(lambda request: request.session.cycle_key())
         self.assertEqual([device["meta"] for device in devices(user)], [meta])
-
-    @unittest.skipIf(django.VERSION < (4, 2), "earlier versions cannot rotate the secret")
-    def test_the_label_follows_a_rotated_secret(self):
-        with override_settings(SECRET_KEY="previous"):
-            browser = logged_in(user := new_user())
-        with override_settings(SECRET_KEY_FALLBACKS=["previous"]):
-            self.assertEqual(browser.text(lambda request: request.user.pk), str(user.pk))
-        change_password(user)
-        self.assertEqual(devices(user), [])

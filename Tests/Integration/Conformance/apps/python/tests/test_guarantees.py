@@ -230,6 +230,6 @@ class MigrationTests(unittest.TestCase):
     def test_an_unconfirmed_deletion_in_the_previous_store_fails_the_logout(self):
         relay, session_id = support.Relay(self), support.create("{}")
         relay.unconfirmed, options = "DEL", support.unnamed(relay.path)
-        lifecycle = Lifecycle(session_id, options, DataFormat(bytes, dict, len, None), PreviousStore(0, str, dict), str)
+        lifecycle = Lifecycle(session_id, options, DataFormat(bytes, dict, len, None), PreviousStore(0, str, dict))
         self.assertRaisesRegex(redis.ResponseError, "UNREPLICATED", Client(options).run, lifecycle.logout())
         self.assertIsNone(support.call("SESSION.GET", session_id))

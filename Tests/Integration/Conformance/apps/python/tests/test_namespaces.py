@@ -1,23 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Namespaces, app labels, and warnings about ignored options."""
-import asyncio
-import hmac
+"""Namespaces, and warnings about ignored options."""
 import itertools
-import json
 import queue
-import time
 import traceback
 import unittest
-from datetime import date, datetime, timezone
 
-import asgi_browser
+import django_site  # noqa: F401 (configures Django)
 import redis
 import support
 from django.test import override_settings
-from django_site import Browser, new_user
 from flask import session
 from flask_site import Site
-from starlette.requests import Request
 from test_connections import run_async, run_blocking
 
 import holdfast_django
@@ -29,17 +22,24 @@ from holdfast_sessions.options import Options
 
 class NamespaceTests(unittest.TestCase):
     def test_selectors(self):
-        times = ("2030-01-01", "2030-01-01T00:00:00", "2030-01-01T00:00:00.000Z", "2030-01-01T02:00+02:00",
-                 date(2030, 1, 1), datetime(2030, 1, 1))
-        self.assertEqual({Options(namespace="a", namespace_since=each).selector for each in times}, {"a@1893456000"})
-        self.assertEqual([Options(namespace=name, namespace_since="").selector for name in ("-", "0", "a.B_-")],
-                         [None, "0", "a.B_-"])
+        self.assertEqual([Options(namespace=name).selector for name in ("-", "0", "a.B_-")], [None, "0", "a.B_-"])
 
-    def test_invalid_settings(self):
-        cases = [(name, None) for name in ("a\n", "-a", "a@1", "{a}", "é", "a" * 65, 0, b"a")]
-        for name, since in [*cases, ("-", "2030-01-01"), ("a", "soon"), ("a", 7), ("a", "1960-01-01")]:
-            with self.subTest(name=name, since=since), self.assertRaisesRegex(ConfigurationError, "HOLDFAST_NAMESPACE"):
-                Options(namespace=name, namespace_since=since)
+    def test_invalid_names(self):
+        for name in ("a\n", "-a", "a@1", "{a}", "é", "a" * 65, 0, b"a"):
+            with self.subTest(name), self.assertRaisesRegex(ConfigurationError, "HOLDFAST_NAMESPACE"):
+                Options(namespace=name)
+
+    def test_no_driver_starts_with_namespace_since(self):
+        def start_django(since):
+            with override_settings(HOLDFAST_NAMESPACE="shop", HOLDFAST_NAMESPACE_SINCE=since):
+                holdfast_django.SessionMiddleware(print)
+        starts = (start_django, lambda since: Site(HOLDFAST_NAMESPACE="shop", HOLDFAST_NAMESPACE_SINCE=since),
+                  lambda since: holdfast_starlette.Holdfast(namespace="shop", namespace_since=since, user_key=False))
+        for start in starts:
+            with self.subTest(starts.index(start)):
+                self.assertRaisesRegex(ConfigurationError, "SINCE.*on 1.3, keep the name", start, "2020-01-01")
+                # An environment variable may be empty.
+                start("")
 
     def test_no_driver_starts_without_a_namespace(self):
         def start_django(url, name):
@@ -109,38 +109,6 @@ class NamespaceTests(unittest.TestCase):
             support.wait_until(lambda: sum("upgrade holdfastd" in line for line in log.output) == 3)
         self.assertNotIn(session_id, "".join(log.output))
         self.assertFalse({"SUBSCRIBE", "SESSION.GET"} & set(relay.names))
-
-
-class LabelTests(unittest.TestCase):
-    def test_an_app_adopts_only_the_sessions_of_its_own_secrets(self):
-        earlier = [Site(SECRET_KEY=secret) for secret in ("current", "previous", "another")]
-        for site in earlier:
-            site.text(lambda: session.update(a=1))
-        since = int(time.time()) + 1
-        shop = Site(SECRET_KEY="current", SECRET_KEY_FALLBACKS=["previous"], HOLDFAST_NAMESPACE="shop",
-                    HOLDFAST_NAMESPACE_SINCE=datetime.fromtimestamp(since, timezone.utc))
-        support.wait_until(lambda: time.time() > since + 0.1)
-        seen = []
-        for site in earlier:
-            shop.cookies = dict(site.cookies)
-            seen.append([each.text(lambda: session.get("a")) for each in (shop, site)])
-        self.assertEqual(seen, [["1", "None"], ["1", "None"], ["None", "1"]])
-
-    def test_each_framework_labels_its_sessions(self):
-        Browser().force_login(user := new_user())
-        for secret in (b"\xff", None):
-            site = Site(SECRET_KEY=secret, HOLDFAST_URL=f"unix://{support.URL}?db=2")
-            site.text(lambda: session.update(_user_id=user.pk))
-        holdfast = holdfast_starlette.Holdfast(support.URL, namespace="-", user_key=False)
-
-        async def app(scope, *_):
-            await holdfast.login(Request(scope), user.pk)
-            await holdfast.close()
-        asyncio.run(asgi_browser.Browser(holdfast_starlette.SessionMiddleware(app, holdfast)).get())
-        keys = (("django", b"for tests"), ("flask", b"\xff"), ("flask", b"session:2"), ("starlette", b"session:0"))
-        self.assertCountEqual(
-            [json.loads(device["meta"])["app"] for device in holdfast_django.devices(user)],
-            [f"{name}:{hmac.new(key, b'holdfast app label', 'sha256').hexdigest()[:8]}" for name, key in keys])
 
 
 class IgnoredOptionTests(unittest.TestCase):

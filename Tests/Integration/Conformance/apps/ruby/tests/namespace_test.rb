@@ -61,123 +61,44 @@ class MemoryNamespaceTest < NamespaceTest
   def url = 'memory://'
 end
 
-# Automatic revocations in a shared namespace. Tests/Integration/Apps/rails covers their triggers in Devise.
-class AppLabelTest < Minitest::Test
+# Automatic revocations. Tests/Integration/Apps/rails covers their triggers in Devise.
+class AccountChangesTest < Minitest::Test
   include Support
 
-  def revoke(user, visit = nil)
-    Holdfast::Sessions::AutomaticRevocation.new(Holdfast::Sessions::Helpers.client, visit).revoke(user).count
-  end
-
-  def test_an_automatic_revocation_spares_other_apps_and_the_current_session
-    [{}, { session_namespace: 'shop', namespace_since: Time.now + 3600 }].each do |options|
-      log_in(visitor(key: 'other'), admin: admin = unique)
-      foreign = HoldfastSession.devices(name = "admin:#{admin}").first
-      HoldfastSession.ask('SESSION.CREATE', '{}', 'USER', name)
-      kept, other = Array.new(2) { log_in(visitor(**options), user: unique, admin:) }
-      assert_equal 2, kept.visit { |session, env| session.to_hash && revoke(name, env['holdfast.session']) }.value
-      assert_equal [admin, nil], [users(kept).last, users(other).last]
-      assert_includes HoldfastSession.devices(name).map { _1[:handle] }, foreign[:handle]
-      assert_match(/\A\{"app":"rack:\h{8}"\}\z/, foreign[:meta])
-    end
+  def close_account(user)
+    changes = Holdfast::Sessions::AccountChanges
+    changes.stub(:indexed?, true) { changes.closed(user) }
   end
 
   # Returns a visitor for each kind of previous store.
-  def migrating(data, **options)
+  def migrating(data)
     id = Rack::Session::SessionId.new(unique)
     HoldfastSession.ask('SET', "rack:session:#{id.private_id}", Marshal.dump(data), 'EX', 600)
-    [Visitor.new(app(migrate: true, **options), id.public_id),
-     Visitor.new(app(fallback: ->(*) { { data: } }, since: Date.today, **options), unique)]
+    [Visitor.new(app(migrate: true), id.public_id),
+     Visitor.new(app(fallback: ->(*) { { data: } }, since: Date.today), unique)]
   end
 
-  # Runs the action before the first command that has this argument.
-  def just_before(argument, action, &)
-    pending = [action]
-    intercepting(lambda do |command, send|
-      pending.pop&.call if command.include?(argument)
-      send.call
-    end, &)
-  end
-
-  def test_only_the_apps_own_sessions_are_barred_from_migration
+  def test_a_revocation_covers_labeled_sessions_and_bars_migration
     app
     ['', 'admin:'].each do |scope|
       id = unique
-      HoldfastSession.ask('SESSION.CREATE', '{}', 'USER', scope + id, 'META', '{"app":"flask:00000000"}')
+      HoldfastSession.ask('SESSION.CREATE', '{}', 'USER', scope + id, 'META', '{"app":"rails:00000000"}')
       data = { 'warden.user.user.key' => id, 'warden.user.admin.key' => id }
       assert_equal([[id, id]] * 2, migrating(data).map { users(_1) })
-      revoke(scope + id)
-      assert_equal [{}, {}], migrating(data).map(&:data)
-      assert_equal([[id, id]] * 2, migrating(data, url: "unix://#{ENV.fetch('APP_URL')}?db=5").map { users(_1) })
+      close_account(scope + id)
+      assert_equal [[], [{}, {}]], [HoldfastSession.devices(scope + id), migrating(data).map(&:data)]
     end
-  end
-
-  def test_a_revocation_covers_a_concurrent_migration
-    logged_in(user = unique, key: 'other')
-    browser = migrating({ 'warden.user.default.key' => user }).last
-    assert_nil just_before('META', -> { revoke(user) }) { browser.user }
-  end
-
-  def test_a_revocation_covers_a_concurrent_migration_that_is_not_confirmed
-    %w[UNREPLICATED UNCERTAIN].each do |code|
-      logged_in(user = unique, key: 'other')
-      browser = migrating({ 'warden.user.default.key' => user }).last
-      unconfirmed = lambda do |command, send|
-        next send.call unless command.include?('META')
-
-        revoke(user) && send.call && raise(Redis::CommandError, "#{code} x")
-      end
-      assert_equal 503, intercepting(unconfirmed) { browser.visit(&:to_hash).status }
-      assert_nil browser.user
-    end
-  end
-
-  def test_a_revocation_covers_a_concurrent_rotation
-    logged_in(user = unique, key: 'other')
-    browser = logged_in(user)
-    just_before('SESSION.KILL', -> { browser.visit { |session| session.options[:renew] = true } }) { revoke(user) }
-    assert_nil browser.user
-  end
-
-  def test_labels_do_not_matter_in_a_namespace
-    logged_in(user = unique, session_namespace: 'shop', key: 'former')
-    app(session_namespace: 'shop')
-    assert_equal 1, revoke(user)
-    refute_includes log.string, 'another app'
-  end
-
-  def test_a_revocation_warns_if_it_skips_the_sessions_of_another_app
-    logged_in(user = unique, key: 'other')
-    app
-    revoke(user)
-    assert_includes log.string, 'the same session_namespace'
   end
 
   def test_closing_an_account_always_revokes_and_waits_during_an_adoption
     logged_in(user = unique)
-    cases = [[unique, {}], [user, {}], [unique, { migrate: true }], [unique, { fallback: proc {}, since: Date.today }],
-             [unique, { session_namespace: 'shop', namespace_since: Date.today }]]
+    cases = [[unique, {}], [user, {}], [unique, { migrate: true }], [unique, { fallback: proc {}, since: Date.today }]]
     logouts = cases.map do |name, options|
       app(**options)
       sent = []
-      intercepting(->(command, send) { sent.concat(command) && send.call }) do
-        Holdfast::Sessions::AutomaticRevocation.new(Holdfast::Sessions::Helpers.client, nil).revoke_closed(name)
-      end
+      intercepting(->(command, send) { sent.concat(command) && send.call }) { close_account(name) }
       [sent.count('SESSION.LOGOUTALL'), sent.count('NOWAIT')]
     end
-    assert_equal [[1, 1], [1, 1], [1, 0], [1, 0], [1, 0]], logouts
-  end
-
-  def test_an_overloaded_list_does_not_lose_the_revocation
-    logged_in(user = unique)
-    assert_equal 1, failing('SESSION.LIST', 'OVERLOADED x') { revoke(user) }
-  end
-
-  def test_an_outage_of_the_list_is_logged_and_spares_other_apps
-    logged_in(user = unique, key: 'other')
-    app
-    assert_raises(Holdfast::Sessions::UnavailableError) { failing('SESSION.LIST') { revoke(user) } }
-    assert_includes log.string, 'SESSION.LIST failed'
-    assert_equal 1, HoldfastSession.devices(user).size
+    assert_equal [[1, 1], [1, 1], [1, 0], [1, 0]], logouts
   end
 end

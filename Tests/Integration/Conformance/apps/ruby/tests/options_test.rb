@@ -11,22 +11,15 @@ class OptionsTest < Minitest::Test
 
   def setup = Settings.const_get(:WARNINGS).clear
 
-  def test_a_time_without_a_zone_is_utc
-    zone = ENV.fetch('TZ', nil)
-    ENV['TZ'] = 'EST5'
-    [Time.at(86_400), Date.new(1970, 1, 2), '1970-01-02', '1970-01-02T00:00', '1970-01-02T01:00:00.5+01:00'].each do
-      assert_equal 'shop@86400', Settings.new(session_namespace: :shop, namespace_since: _1).selector
-    end
-    assert_nil Settings.new(session_namespace: '-', namespace_since: '').selector
-  ensure
-    ENV['TZ'] = zone
+  def test_names_are_validated
+    assert_equal(['shop', nil], [:shop, '-'].map { Settings.new(session_namespace: _1).selector })
+    [nil, 'a:b', 'a@1', "a\n", 'a' * 65].each { |name| assert_raises(ArgumentError) { app(session_namespace: name) } }
   end
 
-  def test_namespace_since_needs_a_valid_name_and_time
-    names = [nil, '-', 'a:b', "a\n", 'a' * 65]
-    [*names.product([Time.now]), *['a'].product(['soon', '2030-02-30', 5])].each do |name, time|
-      assert_raises(ArgumentError) { app(session_namespace: name, namespace_since: time) }
-    end
+  def test_no_app_starts_with_namespace_since
+    error = assert_raises(ArgumentError) { app(session_namespace: 'shop', namespace_since: Time.now) }
+    assert_match(/namespace_since.*on 1.3, keep the name/, error.message)
+    assert_equal 'shop', Settings.new(session_namespace: 'shop', namespace_since: '').selector
   end
 
   def test_a_leftover_key_prefix_logs_nobody_out
