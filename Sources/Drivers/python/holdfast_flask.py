@@ -280,6 +280,7 @@ class Holdfast(SavingInterface):
     def _new_state(self, cookie: str | None) -> RequestState:
         state = RequestState(configuration := self._configuration, cookie)
         options = configuration.options
+        state.lifecycle.has_remember_me |= self._has_remember_me
         state.lifecycle.lock = SessionLock(
             configuration.client.keep_alive, lambda: _lock_policy(options), options.timeout)
         return state
@@ -290,7 +291,7 @@ class Holdfast(SavingInterface):
             return
         state, configuration = current_state(), self._configuration
         if flask_login_support.sets_remember_cookie(state.data()):
-            configuration.has_set_remember_cookie = True
+            configuration.has_set_remember_cookie = state.lifecycle.has_remember_me = True
             state.lifecycle.visitor = state.lifecycle.visitor._replace(is_known_unremembered=False)
             if state.lifecycle.has_explicit_login:
                 state.run(state.lifecycle.update_device())

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Device lists, revocation, limits, IP binding, failed logins, remember-me cookies and migration."""
 import functools
+import json
 import time
 
 from browser import expect
 from lab import concurrently
 from registry import scenario
 from scenarios_concurrency import locking_app
+from scenarios_connections import recorded_app
 
 
 def strict_app(site):
@@ -108,6 +110,18 @@ def remember_me_does_not_undo_a_logout(site):
     browser.do(["login", user, "remember"])
     browser.do(["logout"])
     expect(browser.user(), None, "the user after a logout")
+
+
+@scenario(daemon=True, needs="remember")
+def sessions_tell_the_command_line_of_remember_me(site):
+    user, browser = site.new_user(), site.browser(recorded_app(site))
+    site.recorder.take()
+    # This login has no such cookie, but another device of its user may have one.
+    for step in (["set", "a", "1"], ["login", user], ["rotate"], ["set", "a", "2"]):
+        browser.do(step)
+    expect([json.loads(row[5]).get("remember_me") for row in site.lab.ask("SESSION.LIST", user)[1]], [True], "the flag")
+    expect({command[0] for command in site.recorder.take() if b"META" in command},
+           {b"SESSION.CREATE", b"SESSION.REGENERATE"}, "the commands that carry the flag")
 
 
 def legacy_session(site, user):

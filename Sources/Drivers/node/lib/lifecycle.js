@@ -5,7 +5,7 @@ const { collisions, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, me
 const { HoldfastError, SessionBusyError, hasCode, ignoring } = require('./errors');
 const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
-const { userIn } = require('./users');
+const { remembersUsers, userIn } = require('./users');
 const { warnOnce } = require('./warnings');
 
 /** @typedef {import('./data').Data} Data */
@@ -40,6 +40,8 @@ class Lifecycle {
   #client;
   #settings;
   #migration;
+  /** @type {boolean | undefined} */
+  #hasRememberMe;
 
   /**
    * @param {any} store
@@ -430,7 +432,10 @@ class Lifecycle {
   /** @type {(session: Data, visit?: Visit) => Options} */
   #attributes(session, visit) {
     const absolute = this.#absolute(session);
-    const meta = JSON.stringify({ userAgent: visit?.userAgent });
+    // A scan of the loaded modules is too slow for every write, and apps set up their logins before they serve.
+    this.#hasRememberMe ??= Boolean(this.#settings.onRevoke) || remembersUsers(this.#settings);
+    // The flag describes the app, and tells `holdfast sessions logout` that a cookie can undo it.
+    const meta = JSON.stringify({ userAgent: visit?.userAgent, remember_me: this.#hasRememberMe || undefined });
     return { idle: this.#idle(session), absolute, ip: visit?.ip, meta: meta === '{}' ? undefined : meta };
   }
 }

@@ -486,7 +486,8 @@ final class Session
     {
         $ip = $this->visitor->ip;
         $options = $this->lifetime->options($this->idle);
-        $options += ['META' => [$this->visitor->meta()]] + ($ip === null ? [] : ['IP' => [$ip]]);
+        $options += ['META' => [$this->visitor->meta($this->settings->hasRememberMe())]];
+        $options += $ip === null ? [] : ['IP' => [$ip]];
         if ($user !== null && $this->settings->bind !== 'off' && $this->visitor->isRequest) {
             $options['BIND'] = [$ip ?? throw new HoldfastException(
                 'The Holdfast setting "bind" needs the IP address of the client, but this request has none.'

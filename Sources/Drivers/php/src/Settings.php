@@ -46,6 +46,8 @@ final class Settings
     public ?string $guard = null;
     public ?Closure $onRevoke = null;
     public ?Closure $logger = null;
+    /** @internal Whether the framework's adapter has found remember-me cookies. */
+    public bool $frameworkHasRememberMe = false;
     private bool $hasNamespaceSetting;
 
     /**
@@ -89,6 +91,12 @@ final class Settings
             . 'Set it to the key of $_SESSION that holds the user, such as "user_id", or to false if the app has no '
             . 'logins or calls login().'
         );
+    }
+
+    /** @internal Whether the app has remember-me cookies of any kind, even if a revocation can invalidate them. */
+    public function hasRememberMe(): bool
+    {
+        return $this->frameworkHasRememberMe || $this->rememberCookies !== [] || $this->onRevoke !== null;
     }
 
     /** @internal Whether users can have sessions that await adoption, which are not listed. */

@@ -19,13 +19,17 @@ final class Visitor
         $this->userAgent = $userAgent ?? '';
     }
 
-    /** Returns the value of the `META` option. */
-    public function meta(): string
+    /**
+     * Returns the value of the `META` option.
+     *
+     * @param bool $hasRememberMe Describes the app, and tells `holdfast sessions logout` that a cookie can undo it.
+     */
+    public function meta(bool $hasRememberMe): string
     {
         // The header may hold any bytes. Encoding it replaces those that are not UTF-8.
         $text = json_decode(json_encode(substr($this->userAgent, 0, 1024), JSON_INVALID_UTF8_SUBSTITUTE));
         preg_match('/^.{0,256}/su', $text, $start);
-        $meta = ['userAgent' => $start[0]];
+        $meta = ['userAgent' => $start[0]] + ($hasRememberMe ? ['remember_me' => true] : []);
         return json_encode($meta, JSON_UNESCAPED_SLASHES | JSON_UNESCAPED_UNICODE);
     }
 }

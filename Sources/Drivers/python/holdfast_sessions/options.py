@@ -118,6 +118,11 @@ class Options:
         """The first argument of SESSION.IN, or None for the unnamed namespace."""
         return self.namespace if self.has_name else None
 
+    @property
+    def has_remember_me(self) -> bool:
+        """Whether the settings show that the app has remember-me cookies."""
+        return bool(self.remember_cookies or self.invalidate_remember_tokens)
+
     def absolute_seconds(self, idle_seconds: int) -> int:
         """The default never ends a session before its idle timeout, which is also its cookie's lifetime."""
         seconds = max(_DEFAULT_ABSOLUTE_SECONDS, idle_seconds) if self.days is None else int(self.days * 86_400)

@@ -25,6 +25,8 @@ class SessionState:
     ) -> None:
         self.options = options
         self.visitor = Visitor()
+        # Whether the app has remember-me cookies of any kind.
+        self.has_remember_me = options.has_remember_me
         self.lock: SessionLock | None = None
         # This is a request that should hold the lock, so without it, a save must not overwrite another change.
         self.expects_lock = False
@@ -171,10 +173,10 @@ class SessionState:
 
     @property
     def _device_arguments(self) -> list[str]:
-        return self.visitor.device_arguments
+        return self.visitor.device_arguments(self.has_remember_me)
 
     def _lookup_arguments(self, data: Data) -> list[Any]:
-        return [*self._lifetime_arguments(data), *Visitor().device_arguments]
+        return [*self._lifetime_arguments(data), *Visitor().device_arguments(self.has_remember_me)]
 
     def _new_session_arguments(self, data: Data) -> list[Any]:
         return [*self._lifetime_arguments(data), *self._device_arguments]

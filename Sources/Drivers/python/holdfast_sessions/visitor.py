@@ -28,8 +28,9 @@ class Visitor(NamedTuple):
     def ip_arguments(self) -> list[str]:
         return ["IP", self.ip] if self.ip else []
 
-    @property
-    def device_arguments(self) -> list[str]:
+    def device_arguments(self, has_remember_me: bool) -> list[str]:
+        """`has_remember_me` describes the app, and tells `holdfast sessions logout` that a cookie can undo it."""
         agent = {"userAgent": self.user_agent} if self.user_agent else {}
+        app = {"remember_me": True} if has_remember_me else {}
         remembered = {"remembered": "no"} if self.is_known_unremembered else {}
-        return [*self.ip_arguments, "META", json.dumps({**agent, **remembered})]
+        return [*self.ip_arguments, "META", json.dumps({**agent, **app, **remembered})]

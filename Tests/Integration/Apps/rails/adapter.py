@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rails with Devise, two scopes, devise-two-factor, Action Cable and SQLite."""
 import contextlib
+import json
 import os
 import re
 import sqlite3
@@ -186,7 +187,9 @@ class Adapter(App):
         self.pass_second_factor(browser, name, remember_me="1")
         del browser.cookies[COOKIE]
         expect(self.user(copy(browser)), name, "the remembered user")
-        self.log_out_everywhere(self.session(name, "user"))
+        other = self.session(name, "user")
+        expect({json.loads(device["meta"]).get("remember_me") for device in self.devices(other)}, {True}, "the flags")
+        self.log_out_everywhere(other)
         expect(self.user(browser), None, "the remembered user after the logout")
 
     def cookie_sessions_are_adopted(self):

@@ -42,6 +42,8 @@ final class HoldfastServiceProvider extends ServiceProvider
             $settings = new Settings($values);
             $settings->guard ??= $guard;
             $settings->logger ??= static fn (string $message) => app('log')->error($message);
+            // Every session guard has remember-me cookies, and no configuration says whether a login asks for one.
+            $settings->frameworkHasRememberMe = true;
             IgnoredOptions::among($settings, $values, ['user_key', 'guest_ids', 'client_ip']);
             return $settings;
         });

@@ -34,7 +34,7 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
         }
         $container->register(Settings::class, Settings::class)
             ->setFactory([StorageFactory::class, 'settings'])
-            ->setArguments([$values, self::OPTIONS, self::optional('logger')]);
+            ->setArguments([$values, self::OPTIONS, self::optional('logger'), self::optional('event_dispatcher')]);
         $container->register(Backend::class, Backend::class)
             ->setFactory([StorageFactory::class, 'backend'])
             ->setArguments([$settings]);
@@ -57,7 +57,7 @@ final class HoldfastExtension extends Extension implements CompilerPassInterface
     public function process(ContainerBuilder $container): void
     {
         $rememberMe = preg_grep(self::REMEMBER_ME_SERVICES, array_keys($container->getDefinitions()));
-        $container->getDefinition(Sessions::class)->addArgument($rememberMe !== []);
+        $container->getDefinition(Settings::class)->addArgument($rememberMe !== []);
         $alias = 'session.storage.factory';
         if ($container->hasAlias($alias) && (string) $container->getAlias($alias) === self::STORAGE_FACTORY) {
             $handler = $container->hasAlias('session.handler') ? $container->getAlias('session.handler') : null;

@@ -16,6 +16,7 @@ use Holdfast\Settings;
 use Holdfast\Visitor;
 use InvalidArgumentException;
 use Psr\Log\LoggerInterface;
+use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
 use Symfony\Component\HttpFoundation\Session\Storage\MetadataBag;
@@ -56,11 +57,14 @@ final class StorageFactory implements SessionStorageFactoryInterface
         #[\SensitiveParameter] array $values,
         array $options,
         ?LoggerInterface $logger,
+        ?EventDispatcherInterface $events = null,
+        bool $hasRememberMe = false,
         bool $hasHandler = false,
     ): Settings {
         $settings = new Settings($values);
         $settings->migratePrefix ??= 'sf_s';
         $settings->logger ??= $logger === null ? null : static fn (string $message) => $logger->error($message);
+        $settings->frameworkHasRememberMe = $hasRememberMe || $events?->hasListeners(RevokingSessions::class);
         $unused = ['guard', 'user_key', 'guest_ids', 'client_ip', 'on_revoke', 'revoke_closed_accounts'];
         IgnoredOptions::among($settings, $values, $unused);
         IgnoredOptions::among($settings, $options, ['sid_length', 'sid_bits_per_character']);

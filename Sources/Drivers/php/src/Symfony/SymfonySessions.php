@@ -24,7 +24,6 @@ final class SymfonySessions extends Sessions
         Settings $settings,
         private RequestStack $requests,
         private EventDispatcherInterface $events,
-        private bool $hasRememberMe = false,
     ) {
         parent::__construct($backend, $settings);
     }
@@ -63,7 +62,7 @@ final class SymfonySessions extends Sessions
     /** Symfony's token providers cannot find a user's tokens, and its signed cookies depend on the app's user. */
     protected function missingHook(): ?string
     {
-        $hasCookies = $this->hasRememberMe || $this->settings->rememberCookies !== [];
+        $hasCookies = $this->settings->frameworkHasRememberMe || $this->settings->rememberCookies !== [];
         return $hasCookies && !$this->events->hasListeners(RevokingSessions::class)
             ? 'a listener for ' . RevokingSessions::class
             : null;

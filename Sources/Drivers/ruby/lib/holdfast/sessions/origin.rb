@@ -18,9 +18,11 @@ module Holdfast
         nil
       end
 
-      def self.meta(request)
+      # `remember_me` describes the app, and tells `holdfast sessions logout` that a cookie can undo it.
+      def self.meta(request, settings)
         agent = request.user_agent&.dup&.force_encoding(Encoding::UTF_8)&.scrub
-        JSON.generate({ userAgent: agent&.slice(0, USER_AGENT_LENGTH_MAX) }.compact)
+        remember_me = true if RememberMe.new(settings).used?
+        JSON.generate({ userAgent: agent&.slice(0, USER_AGENT_LENGTH_MAX), remember_me: }.compact)
       end
     end
   end

@@ -12,6 +12,9 @@ module Holdfast
         @settings = settings
       end
 
+      # Whether the app has such cookies, even if a revocation can invalidate them.
+      def used? = !@settings[:on_revoke].nil? || devise_mappings.any? || needs_hook?
+
       # Invalidates the user's tokens, and returns the Revocation of the block. Raises afterward if some are left.
       def revoking(names)
         invalidate(names)

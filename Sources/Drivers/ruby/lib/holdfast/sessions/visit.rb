@@ -212,7 +212,7 @@ module Holdfast
       def lifetimes = Lifetimes.new(settings, lifetime, own_lifetime)
 
       def attributes
-        { idle: lifetimes.idle, absolute: lifetimes.absolute, ip:, meta: Origin.meta(@request) }
+        { idle: lifetimes.idle, absolute: lifetimes.absolute, ip:, meta: Origin.meta(@request, settings) }
       end
 
       def read(cookie_id)

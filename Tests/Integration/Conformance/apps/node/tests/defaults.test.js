@@ -201,6 +201,22 @@ test('a revocation fails after ending the sessions if a remember-me cookie can u
   }
 });
 
+test('sessions say whether the app has remember-me cookies', async (t) => {
+  async function flag(options) {
+    const app = await site(t, options);
+    const visitor = app.browser();
+    const user = unique();
+    await visitor.visit(put('cart', 1));
+    await visitor.visit((request) => call(request, 'login', user));
+    return JSON.parse((await app.store.devices(user))[0].meta)?.remember_me;
+  }
+  const flags = [await flag({}), await flag({ rememberCookies: ['remember'] }), await flag({ onRevoke() {} })];
+  const path = '/app/node_modules/passport-remember-me/lib/index.js';
+  require.cache[path] = {};
+  t.after(() => delete require.cache[path]);
+  assert.deepEqual([...flags, await flag({})], [undefined, true, true, true]);
+});
+
 test('passport-remember-me needs onRevoke', async (t) => {
   const path = '/app/node_modules/passport-remember-me/lib/index.js';
   require.cache[path] = {};

@@ -147,6 +147,14 @@ runTests([
         page($id, 'unset($_SESSION["user_id"]);');
         same(null, command('SESSION.GET', $id));
     },
+    'sessions say whether the app has remember-me cookies' => function (): void {
+        $cases = ['[]' => null, '["remember_cookies" => ["r"]]' => true, '["on_revoke" => "strlen"]' => true];
+        foreach ($cases as $own => $flag) {
+            $user = newName();
+            bare("PhpSessions::start($own + \$settings)->login('$user'); session_regenerate_id();");
+            same($flag, json_decode(backend()->sessionsOf($user)[0]['meta'])->remember_me ?? null);
+        }
+    },
     'a login after output stores no identity under the old id' => function (): void {
         $id = page(null, '$_SESSION["a"] = 1;')->id;
         page($id, 'ob_end_flush(); echo "page"; $_SESSION["user_id"] = 7;');

@@ -186,14 +186,21 @@ runTests([
     },
     'a revocation accepts a user object, and fails with remember-me but no listener' => function (): void {
         $id = steps(null, ['login', $user = newName()])->id;
-        $sessions = new SymfonySessions(backend(), new Settings(), new RequestStack(), new EventDispatcher(), true);
+        $settings = StorageFactory::settings([], [], null, hasRememberMe: true);
+        $sessions = new SymfonySessions(backend(), $settings, new RequestStack(), new EventDispatcher());
         $message = thrown(RememberMeException::class, fn () => $sessions->logoutEverywhere(new SymfonyApp\User($user)));
         same([true, null], [str_contains($message, 'RevokingSessions'), command('SESSION.GET', $id)]);
     },
     "the bundle finds the firewall's remember_me" => function (): void {
         ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
         $sessions = (fn () => $this->sessions)->call($kernel->getContainer()->get(SymfonyApp\Controller::class));
-        same(true, (fn () => $this->hasRememberMe)->call($sessions));
+        same(true, (fn () => $this->settings->frameworkHasRememberMe)->call($sessions));
+    },
+    'a listener for revocations means that the app has remember-me cookies' => function (): void {
+        $events = new EventDispatcher();
+        same(false, StorageFactory::settings([], [], null, $events)->hasRememberMe());
+        $events->addListener(Holdfast\Symfony\RevokingSessions::class, fn () => null);
+        same(true, StorageFactory::settings([], [], null, $events)->hasRememberMe());
     },
     'a job reads a bound session, but a terminate listener does not' => function (): void {
         $id = command('SESSION.CREATE', '_sf2_attributes|' . serialize(['a' => 1]), 'BIND', '192.0.2.1')[0];

@@ -73,6 +73,10 @@ class FlaskSecurityTests(unittest.TestCase):
             self.site.text(log_out)
             self.assertEqual(self.site.cookies, {})
 
+    def test_sessions_say_that_the_app_has_remember_me_cookies(self):
+        self.log_in()
+        self.assertIn('"remember_me": true', self.site.holdfast.devices(self.user)[0]["meta"])
+
     def test_helpers_accept_the_user_and_both_of_its_ids(self):
         for name_of in (lambda user: user, lambda user: user.id, lambda user: str(user.id), User.get_id):
             self.log_in()

@@ -297,6 +297,15 @@ class FlaskLoginTests(unittest.TestCase):
         self.assertRaises(TypeError, self.site().holdfast.logout_everywhere, object())
         self.assertRaises(TypeError, Site(HOLDFAST_USER_KEY="name").holdfast.logout_everywhere, self.user)
 
+    def test_sessions_report_flask_logins_cookie_unless_the_app_rules_it_out(self):
+        for hook, remember, expected in ((None, False, True), (False, False, False), (False, True, True)):
+            with self.subTest(hook=hook, remember=remember):
+                site = self.site_without_hook(HOLDFAST_INVALIDATE_REMEMBER_TOKENS=hook)
+                site.text(lambda remember=remember: flask_login.login_user(self.user, remember=remember))
+                (device,) = site.holdfast.devices(self.user)
+                self.assertEqual('"remember_me": true' in device["meta"], expected)
+                support.call("SESSION.DESTROY", site.cookies["session"])
+
     def site_without_hook(self, **config):
         site = Site(**config)
         flask_login.LoginManager(site.app).user_loader(lambda _: self.user)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What each driver guarantees with only its required settings."""
 import itertools
+import json
 import unittest
 
 import redis
@@ -179,6 +180,15 @@ class Guarantees:
             with self.assertRaisesRegex(RememberMeError, "invalidate_remember_tokens") as raised:
                 site.helper(name, user, *([handle] if name == "revoke" else []))
             self.assertEqual((raised.exception.revocation.count, site.helper("devices", user)), (1, []))
+
+    def test_sessions_say_whether_the_app_has_remember_me_cookies(self):
+        cases = (({}, None), ({"invalidate_remember_tokens": False}, None), ({"remember_cookies": ["remember"]}, True),
+                 ({"invalidate_remember_tokens": print}, True))
+        for options, expected in cases:
+            with self.subTest(options):
+                site, user, _ = self.logged_in(**options)
+                site.visit(site.rotate)
+                self.assertIs(json.loads(site.helper("devices", user)[0]["meta"]).get("remember_me"), expected)
 
     def test_revoking_a_device_invalidates_remember_me_tokens(self):
         for rotates in (False, True):

@@ -153,9 +153,21 @@ class RackDefaultsTest < Minitest::Test
     end
   end
 
+  def remember_me_flag(**options)
+    browser = visitor(**options)
+    browser.visit { |session| session['cart'] = 1 }
+    log_in(browser, user: user = unique, admin: user).visit { |session| session.options[:renew] = true }
+    [user, "admin:#{user}"].map { JSON.parse(HoldfastSession.devices(_1).first[:meta])['remember_me'] }.uniq
+  end
+
+  def test_sessions_say_whether_the_app_has_remember_me_cookies
+    flags = [{}, { remember_cookies: ['remember'] }, { on_revoke: proc {} }].map { remember_me_flag(**_1) }
+    assert_equal [[nil], [true], [true]], flags
+  end
+
   def test_rails_generated_authentication_needs_the_hook
     Object.const_set(:Authentication, Module.new { private define_method(:find_session_by_cookie) { nil } })
-    app
+    assert_equal [true], remember_me_flag
     assert_raises(Holdfast::Sessions::RememberMeError) { HoldfastSession.logout_everywhere(unique) }
     app(on_revoke: proc {})
     assert_equal 0, HoldfastSession.logout_everywhere(unique).count
