@@ -40,8 +40,6 @@ export interface Options {
   url?: string;
   /** A name of the app's own, or `-` to keep the sessions of one existing app that had no name. */
   sessionNamespace: string;
-  /** When an existing app switches to its namespace: a time after the rollout. Text is ISO 8601, and defaults to UTC. */
-  namespaceSince?: Date | string;
   /** A client to use for commands. Revocation events still need `url`. */
   client?: RedisClient;
   /** Overrides the password in `url`. */
@@ -241,15 +239,6 @@ export class HoldfastStore extends session.Store {
    * @throws {TypeError} If the store has a `client` but no `url`.
    */
   watch(session: { sessionID?: string } | string, callback: () => unknown): () => void;
-
-  /** Like `revoke()`, but returns whether the session existed. */
-  end(user: User, handle: string): Promise<boolean>;
-
-  /** Like `logoutEverywhere()`, but returns only the count. */
-  logOutEverywhere(user: User, except?: SessionRequest | string): Promise<number>;
-
-  /** The same as `countFailedLogin()`. */
-  loginFailed(user: User, request?: SessionRequest): Promise<number>;
 
   /** Cancels all watches and revocation callbacks, and closes the connections that the store opened for `url`. */
   close(): void;

@@ -30,29 +30,25 @@ from flask.json.tag import TaggedJSONSerializer
 
 from holdfast_sessions import (
     Device, FallbackSession, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
-    SessionLimitError, flask_fallback, flask_guest_cookie, flask_login_support, flask_users, namespaces, remember_me,
-    users,
+    SessionLimitError, flask_fallback, flask_guest_cookie, flask_login_support, flask_users, remember_me, users,
 )
-from holdfast_sessions.address import PROTOCOL
 from holdfast_sessions.client import Client
-from holdfast_sessions.data import LIFETIME_KEY, MISSING, Data, DataFormat, custom_lifetime, require_user_key
+from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, custom_lifetime, require_user_key
 from holdfast_sessions.errors import SessionUnavailableError
 from holdfast_sessions.flask_migration import previous_store, warn_of_ignored_settings
 from holdfast_sessions.flask_response import SavingInterface, finish_request, handle_error
 from holdfast_sessions.flask_state import (
     REQUEST_ATTRIBUTE, Configuration, RequestState, Session, changeable_state, current_state, is_copy,
 )
-from holdfast_sessions.lock import LOCK_MILLISECONDS, WAIT_MILLISECONDS, SessionLock
+from holdfast_sessions.lock import SessionLock
 from holdfast_sessions.lock_policy import LockPolicy, policy_of, session_lock, session_lock_exempt
 from holdfast_sessions.operation import Operation
 from holdfast_sessions.options import Options
-from holdfast_sessions.session_writer import MERGES_MAX
 from holdfast_sessions.visitor import Visitor
 
 __all__ = [
-    "LOCK_MILLISECONDS", "MERGES_MAX", "MISSING", "PROTOCOL", "WAIT_MILLISECONDS", "Device", "Holdfast",
-    "RememberMeError", "Revocation", "RevocationEvent", "Session", "SessionBusyError", "SessionConflictError",
-    "SessionLimitError", "cookie_sessions", "session_lock", "session_lock_exempt",
+    "Device", "Holdfast", "RememberMeError", "Revocation", "RevocationEvent", "Session", "SessionBusyError",
+    "SessionConflictError", "SessionLimitError", "cookie_sessions", "session_lock", "session_lock_exempt",
 ]
 
 
@@ -80,11 +76,7 @@ class Holdfast(SavingInterface):
         # The app may set up Flask-Login after this call, so `_check_logins` completes the check.
         if user_key is not None or not flask_login_support.is_installed():
             require_user_key(user_key)
-
-        def labels() -> list[str]:
-            return [namespaces.label("flask", secret, config["SESSION_COOKIE_NAME"], client.address.database)
-                    for secret in (config["SECRET_KEY"], *(config.get("SECRET_KEY_FALLBACKS") or ()))]
-        client: Client = Client(options, labels)
+        client = Client(options)
         warn_of_ignored_settings(app, bool(migrates))
 
         def idle_seconds(data: Data) -> float:
@@ -94,8 +86,7 @@ class Holdfast(SavingInterface):
             lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds,
             user_key or flask_login_support.USER_KEY, flask_login_support.USER_KEY, options.guest_ids)
         self._configurations[app] = Configuration(
-            options, client, data_format, previous_store(app) if migrates else None, lambda: labels()[0],
-            has_user_key=user_key is not None)
+            options, client, data_format, previous_store(app) if migrates else None, has_user_key=user_key is not None)
         self._latest = app
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):
@@ -225,20 +216,6 @@ class Holdfast(SavingInterface):
         state.run(state.lifecycle.settle())
         return self._configuration.client.subscription.watch(state.lifecycle.next_id or state.lifecycle.id, callback)
 
-    # Names of earlier releases
-
-    def end(self, user: object, handle: str) -> bool:
-        """Like `revoke`, but returns only whether the session existed."""
-        return bool(self.revoke(user, handle))
-
-    def log_out_everywhere(self, user: object, but_here: bool = False) -> int:
-        """Like `logout_everywhere`, but returns only the count."""
-        return self.logout_everywhere(user, but_here).count
-
-    def login_failed(self, user: object) -> int:
-        """The same as `count_failed_login`."""
-        return self.count_failed_login(user)
-
     # Low-level access
 
     def call(self, *words: Any) -> Any:
@@ -303,9 +280,9 @@ class Holdfast(SavingInterface):
     def _new_state(self, cookie: str | None) -> RequestState:
         state = RequestState(configuration := self._configuration, cookie)
         options = configuration.options
+        state.lifecycle.has_remember_me |= self._has_remember_me
         state.lifecycle.lock = SessionLock(
-            configuration.client.keep_alive, lambda: _lock_policy(options), options.timeout,
-            LOCK_MILLISECONDS, WAIT_MILLISECONDS)
+            configuration.client.keep_alive, lambda: _lock_policy(options), options.timeout)
         return state
 
     def _on_flask_login(self) -> None:
@@ -314,7 +291,7 @@ class Holdfast(SavingInterface):
             return
         state, configuration = current_state(), self._configuration
         if flask_login_support.sets_remember_cookie(state.data()):
-            configuration.has_set_remember_cookie = True
+            configuration.has_set_remember_cookie = state.lifecycle.has_remember_me = True
             state.lifecycle.visitor = state.lifecycle.visitor._replace(is_known_unremembered=False)
             if state.lifecycle.has_explicit_login:
                 state.run(state.lifecycle.update_device())

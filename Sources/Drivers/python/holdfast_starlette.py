@@ -33,7 +33,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from holdfast_sessions import (
     ConfigurationError, Device, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
-    SessionLimitError, lock_policy, namespaces, remember_me, users,
+    SessionLimitError, lock_policy, remember_me, users,
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
@@ -89,7 +89,7 @@ class Holdfast:
         self._options = Options(url, **options)
         require_user_key(user_key)
         self._client = AsyncClient(self._options)
-        self._subscription = Client(self._options, lambda: sorted(self._client.labels)).subscription
+        self._subscription = Client(self._options).subscription
         self._lifetime = _seconds(lifetime)
         if self._lifetime < 1:
             raise ConfigurationError("The Holdfast setting lifetime must be at least one second.")
@@ -184,18 +184,6 @@ class Holdfast:
         """
         return self._subscription.watch(_state(connection).lifecycle.id, callback)
 
-    async def end(self, user: object, handle: str) -> bool:
-        """Like `revoke`, but returns only whether the session existed."""
-        return bool(await self.revoke(user, handle))
-
-    async def log_out_everywhere(self, user: object, but: HTTPConnection | None = None) -> int:
-        """Like `logout_everywhere`, but returns only the count."""
-        return (await self.logout_everywhere(user, but)).count
-
-    async def login_failed(self, user: object, request: HTTPConnection | None = None) -> int:
-        """The same as `count_failed_login`."""
-        return await self.count_failed_login(user, request)
-
     async def close(self) -> None:
         """Closes idle connections and drops all revocation callbacks. The middleware calls this at shutdown."""
         self._subscription.close()
@@ -227,8 +215,6 @@ class SessionMiddleware:
         self._holdfast, self._autoload, self._persistent, self._cookie = holdfast, autoload, persistent, session_cookie
         self._attributes: dict[str, Any] = {
             "path": path, "domain": domain, "secure": https_only, "httponly": True, "samesite": same_site}
-        self._label = namespaces.label("starlette", None, session_cookie, holdfast._client.address.database)
-        holdfast._client.labels.add(self._label)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
@@ -245,7 +231,7 @@ class SessionMiddleware:
         holdfast, request = self._holdfast, HTTPConnection(scope)
         holdfast._subscription.resume_after_fork()
         cookie = request.cookies.get(self._cookie)
-        lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous, lambda: self._label)
+        lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous)
         lifecycle.visitor = _visitor(request)
         scope[_SCOPE_KEY] = RequestState(lifecycle, asyncio.Lock(), can_set_cookie=scope["type"] == "http")
         scope["session"] = UnloadedSession()

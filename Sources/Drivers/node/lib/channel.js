@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const { Connection } = require('./connection');
-const { HoldfastError, UnavailableError, errorFor, hasCode, isUnknownOption } = require('./errors');
+const { HoldfastError, UnavailableError, errorFor, hasCode } = require('./errors');
 const { MemoryBackend } = require('./memory');
 const { subscribe } = require('./subscription');
 
@@ -28,8 +28,6 @@ function transportFor(settings) {
 
 /** Sends commands over any transport, with the namespace, the timeout, one retry, typed errors and logging. */
 class Channel {
-  /** @type {Set<string>} The app's labels. Its namespace adopts no session with another one. */
-  labels = new Set();
   #transport;
   #settings;
   #timeoutMilliseconds;
@@ -57,8 +55,7 @@ class Channel {
       return await this.#attempt(this.#inNamespace(command.map(String)));
     } catch (error) {
       if (retries && hasCode(error, 'CONNECTION')) return this.send(command, false);
-      const isExpected = hasCode(error, ...EXPECTED_CODES) || isUnknownOption(error);
-      if (!isExpected) this.#logFailure(command[0], /** @type {Error} */ (error));
+      if (!hasCode(error, ...EXPECTED_CODES)) this.#logFailure(command[0], /** @type {Error} */ (error));
       throw error;
     }
   }
@@ -79,7 +76,7 @@ class Channel {
   /** Returns a channel with a connection of its own, unless the store uses the app's client or `memory://`. */
   dedicated() {
     if (!(this.#transport instanceof Connection)) return undefined;
-    return Object.assign(new Channel(this.#settings, this.#timeoutMilliseconds), { labels: this.labels });
+    return new Channel(this.#settings, this.#timeoutMilliseconds);
   }
 
   /** @param {string} message */
@@ -92,7 +89,7 @@ class Channel {
     const { selector } = this.#settings;
     // Each store has its own in-memory backend, which therefore never holds two namespaces.
     if (!selector || !command[0].startsWith('SESSION.') || this.#transport instanceof MemoryBackend) return command;
-    return ['SESSION.IN', selector.includes('@') ? [selector, ...this.labels].join() : selector, ...command];
+    return ['SESSION.IN', selector, ...command];
   }
 
   /** @param {string[]} command */
@@ -111,9 +108,8 @@ class Channel {
     } catch (caught) {
       const error = /** @type {Error & { code?: string }} */ (caught);
       if (error instanceof HoldfastError) throw error;
-      const isNamespaced = command[0] === 'SESSION.IN';
       // Error replies start with a code in capitals. System errors can too, but they have a `code` property.
-      if (!error.code && /^[A-Z]{3,}( |$)/.test(error.message)) throw errorFor(error.message, isNamespaced);
+      if (!error.code && /^[A-Z]{3,}( |$)/.test(error.message)) throw errorFor(error.message);
       throw new UnavailableError(`CONNECTION cannot reach Holdfast (${error.message || error.code}); `
         + 'check the address and that holdfastd is running');
     } finally {

@@ -5,7 +5,7 @@ const { collisions, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, me
 const { HoldfastError, SessionBusyError, hasCode, ignoring } = require('./errors');
 const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
-const { userIn } = require('./users');
+const { remembersUsers, userIn } = require('./users');
 const { warnOnce } = require('./warnings');
 
 /** @typedef {import('./data').Data} Data */
@@ -36,12 +36,12 @@ const readOptions = (visit) => ({
 
 /** Decides which commands a read or a save needs. Sources/Drivers/README.md specifies the behavior. */
 class Lifecycle {
-  /** @type {string | undefined} Unknown to a job that sets up no middleware. A guess would look like a second app. */
-  label;
   #store;
   #client;
   #settings;
   #migration;
+  /** @type {boolean | undefined} */
+  #hasRememberMe;
 
   /**
    * @param {any} store
@@ -335,7 +335,7 @@ class Lifecycle {
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
       const isWritten = await set(data, { version }).catch(ignoring('CONFLICT'));
       if (isWritten !== undefined) return isWritten;
-      const stored = await this.#client.lookUp(id, {}, visit?.ip);
+      const stored = await this.#client.lookUp(id);
       const isReadable = typeof stored === 'object' && parseObject(stored.data);
       if (isReadable) this.#checkOverwrite(visit, text, snapshot.text, stored.data);
       if (!isReadable || token || !visit?.expectsLock) {
@@ -432,7 +432,10 @@ class Lifecycle {
   /** @type {(session: Data, visit?: Visit) => Options} */
   #attributes(session, visit) {
     const absolute = this.#absolute(session);
-    const meta = JSON.stringify({ userAgent: visit?.userAgent, app: this.label });
+    // A scan of the loaded modules is too slow for every write, and apps set up their logins before they serve.
+    this.#hasRememberMe ??= Boolean(this.#settings.onRevoke) || remembersUsers(this.#settings);
+    // The flag describes the app, and tells `holdfast sessions logout` that a cookie can undo it.
+    const meta = JSON.stringify({ userAgent: visit?.userAgent, remember_me: this.#hasRememberMe || undefined });
     return { idle: this.#idle(session), absolute, ip: visit?.ip, meta: meta === '{}' ? undefined : meta };
   }
 }

@@ -6,13 +6,12 @@ const { Client } = require('./client');
 const { HoldfastError, RememberMeError } = require('./errors');
 const { Events } = require('./events');
 const { Lifecycle } = require('./lifecycle');
-const { appLabels } = require('./namespace');
 const { Requests } = require('./requests');
 const { isWait, settingsFrom } = require('./settings');
 const { Snapshot } = require('./snapshot');
 const { idOf, remembersUsers, requireKnownLogins, userID, userIn, userName } = require('./users');
 const { Visit } = require('./visit');
-const { databaseOf, warnOnce } = require('./warnings');
+const { warnOnce } = require('./warnings');
 const { Watches } = require('./watches');
 
 /** @typedef {import('./data').Data} Data */
@@ -84,7 +83,6 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @param {any} options */
   middleware(options) {
     const all = { resave: false, saveUninitialized: false, ...options, store: this };
-    this.#labelSessions(all);
     const middleware = expressSession(all);
     if ((options?.store ?? this) !== this) {
       warnOnce(this.#settings.logger, 'ignoring the option store of middleware(); to read that store, set fallback');
@@ -232,15 +230,6 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   set generate(generate) {
     requireKnownLogins(this.#settings);
     this.#generate = generate;
-    // Plain session() does not tell a store its secret.
-    if (!this.#lifecycle.label) this.#labelSessions({});
-  }
-
-  /** @param {{ secret?: unknown, name?: string }} options */
-  #labelSessions(options) {
-    const labels = appLabels(options, databaseOf(this.#settings));
-    [this.#lifecycle.label] = labels;
-    for (const label of labels) this.#client.channel.labels.add(label);
   }
 
   get generate() {
@@ -296,20 +285,30 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   }
 
   /** @type {(user: User, handle: string) => Promise<Revocation>} */
-  revoke(user, handle) { return this.#revoke(user, handle); }
+  async revoke(user, handle) {
+    return this.#forgetting(userName(user), () => this.#client.kill(userName(user), handle));
+  }
 
   /** @type {(request: any) => Promise<Revocation>} */
   async logoutOthers(request) {
     await this.#storedID(request);
     const user = request.session && (this.#snapshotOf(request).user ?? userIn(request.session, this.#settings));
-    return this.#revokeAll(user, request);
+    return this.logoutEverywhere(user, request);
   }
 
   /** @type {(user: User, except?: any) => Promise<Revocation>} */
-  logoutEverywhere(user, except) { return this.#revokeAll(user, except); }
+  async logoutEverywhere(user, except) {
+    const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
+    const id = request ? await this.#storedID(request) : except;
+    const name = this.#nameOf(user, request);
+    return this.#forgetting(name, () => this.#client.logOutAll(name, id || undefined));
+  }
 
   /** @type {(user: User, request?: any) => Promise<number>} */
-  countFailedLogin(user, request) { return this.#countFailure(user, request); }
+  async countFailedLogin(user, request) {
+    const name = typeof user === 'object' ? idOf(user) ?? user : user;
+    return this.#client.countFailure(name, request && Visit.of(request).ip);
+  }
 
   /** @type {(callback: (event: import('../index').RevocationEvent) => unknown) => () => void} */
   onRevocation(callback) {
@@ -320,44 +319,13 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   /** @type {(target: any, callback: () => unknown) => () => void} */
   watch(target, callback) {
     requireCallback(callback);
-    if (typeof target === 'string') return this.#watches.add(target, undefined, callback);
-    return this.#watches.add(target.sessionID ?? '', Visit.of(target).ip, callback);
+    return this.#watches.add(typeof target === 'string' ? target : target.sessionID ?? '', callback);
   }
 
   close() {
     this.#watches.close();
     this.#events.close();
     this.#client.channel.close();
-  }
-
-  // The names and results of earlier releases.
-
-  /** @type {(user: User, handle: string) => Promise<boolean>} */
-  async end(user, handle) { return (await this.#revoke(user, handle)).count === 1; }
-
-  /** @type {(user: User, except?: any) => Promise<number>} */
-  async logOutEverywhere(user, except) { return (await this.#revokeAll(user, except)).count; }
-
-  /** @type {(user: User, request?: any) => Promise<number>} */
-  loginFailed(user, request) { return this.#countFailure(user, request); }
-
-  /** @type {(user: User, handle: string) => Promise<Revocation>} */
-  async #revoke(user, handle) {
-    return this.#forgetting(userName(user), () => this.#client.kill(userName(user), handle));
-  }
-
-  /** @type {(user: User, except?: any) => Promise<Revocation>} */
-  async #revokeAll(user, except) {
-    const request = typeof except === 'string' ? this.#requests.regenerated.get(except)?.request : except;
-    const id = request ? await this.#storedID(request) : except;
-    const name = this.#nameOf(user, request);
-    return this.#forgetting(name, () => this.#client.logOutAll(name, id || undefined));
-  }
-
-  /** @type {(user: User, request?: any) => Promise<number>} */
-  async #countFailure(user, request) {
-    const name = typeof user === 'object' ? idOf(user) ?? user : user;
-    return this.#client.countFailure(name, request && Visit.of(request).ip);
   }
 
   /**

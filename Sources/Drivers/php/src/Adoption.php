@@ -10,7 +10,6 @@ use Closure;
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\UnavailableException;
-use Holdfast\Exception\UnsupportedException;
 
 /**
  * Moves sessions from a previous store into Holdfast, under their own ids.
@@ -129,28 +128,12 @@ final class Adoption
         array $users,
         LinkedLogins $linked,
     ): void {
-        $logouts = new AppLogouts($this->backend, $this->settings);
-        if (($revoked = $logouts->findRevoked($users)) !== null) {
-            // The daemon refuses this as after any other logout, which deletes a previous Redis key.
-            $create($data, ($this->options)($revoked));
-            return;
-        }
         $isAdmitted = $this->link($linked, array_diff($users, [$user]));
         if ($isAdmitted && $linked->ids !== []) {
             $data = $this->format->withLinks($data, $linked->ids);
         }
-        $isRefused = false;
-        try {
-            $isRefused = !$isAdmitted || !$create($data, ($this->options)($user));
-        } finally {
-            if ($isRefused) {
-                $linked->keepOnly([]);
-            } elseif ($logouts->findRevoked($users) !== null) {
-                // A concurrent revocation may have listed the user's sessions before this one existed. The session
-                // can also exist after an error.
-                $this->backend->destroy($id);
-                $linked->keepOnly([]);
-            }
+        if (!$isAdmitted || !$create($data, ($this->options)($user))) {
+            $linked->keepOnly([]);
         }
     }
 
@@ -161,14 +144,10 @@ final class Adoption
      */
     private function link(LinkedLogins $linked, array $users): bool
     {
-        try {
-            foreach ($users as $user) {
-                if (!$linked->adopt($user, ($this->options)($user))) {
-                    return false;
-                }
+        foreach ($users as $user) {
+            if (!$linked->adopt($user, ($this->options)($user))) {
+                return false;
             }
-        } catch (UnsupportedException) {
-            // An older daemon can still import a Redis key. The first save then links these logins.
         }
         return true;
     }

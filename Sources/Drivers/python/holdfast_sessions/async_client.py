@@ -32,8 +32,6 @@ class AsyncClient:
 
     def __init__(self, options: Options) -> None:
         self.address = Address.parse(options)
-        # One for each middleware that uses this client.
-        self.labels: set[str] = set()
         # Idle connections by process id, event loop and database.
         self._idle: dict[tuple[int, asyncio.AbstractEventLoop, int], list[Any]] = {}
 
@@ -74,17 +72,12 @@ class AsyncClient:
     async def _execute(self, command: Command) -> Any:
         if command.awaited is not None:
             return await command.awaited
-        arguments = namespaces.select(self.address.selector, command.arguments, lambda: sorted(self.labels))
+        arguments = namespaces.select(self.address.selector, command.arguments)
         if self.address.scheme == "memory":
             if command.arguments[0] == "SESSION.LOCK":
                 return await asyncio.to_thread(shared_memory.execute_command, *arguments)
             return shared_memory.execute_command(*arguments)
-        try:
-            return await self._send(command._replace(arguments=arguments))
-        except redis.ResponseError as error:
-            if not namespaces.is_unsupported(arguments, error):
-                raise
-        raise redis.ResponseError(namespaces.OLD_DAEMON)
+        return await self._send(command._replace(arguments=arguments))
 
     async def _send(self, command: Command) -> Any:
         idle = self._pool(command.database)

@@ -29,21 +29,20 @@ _CONNECTIONS_MAX = 10_000
 class Client:
     """Runs operations. It connects on first use and is thread-safe; redis-py's pool reconnects after a fork."""
 
-    def __init__(self, options: Options, labels: namespaces.Labels = tuple) -> None:
-        self._labels = labels
+    def __init__(self, options: Options) -> None:
         self.address = Address.parse(options)
         self.redis = self._connect(0)
         self._databases: dict[int, Any] = {}
         self.subscription = Subscription(self.address, self.run)
 
-    def call(self, *arguments: Any, backend: Any = None) -> Any:
-        """Sends one command, and retries it once if the connection is lost. `backend` replaces `self.redis`."""
+    def call(self, *arguments: Any) -> Any:
+        """Sends one command, and retries it once if the connection is lost."""
         try:
-            return self._execute(arguments, backend)
+            return self._execute(arguments, self.redis)
         except redis.RedisError as error:
             raise_as_own(error)
 
-    def run(self, operation: Operation[T], backend: Any = None) -> T:
+    def run(self, operation: Operation[T]) -> T:
         """Runs an operation to its end and returns its result."""
         failed = None
         try:
@@ -51,7 +50,7 @@ class Client:
             while True:
                 if command.awaited is not None:
                     raise TypeError("In Django and Flask, the fallback hook must not be asynchronous.")
-                target = self._database(command.database) if command.database else backend
+                target = self._database(command.database) if command.database else self.redis
                 try:
                     reply = self._execute(command.arguments, target)
                 except redis.RedisError as error:
@@ -84,16 +83,7 @@ class Client:
 
     def _execute(self, arguments: tuple[Any, ...], backend: Any) -> Any:
         self.subscription.resume_after_fork()
-        arguments = namespaces.select(self.address.selector, arguments, self._labels)
-        try:
-            return self._send(arguments, self.redis if backend is None else backend)
-        except redis.ResponseError as error:
-            if not namespaces.is_unsupported(arguments, error):
-                raise
-        raise redis.ResponseError(namespaces.OLD_DAEMON)
-
-    @staticmethod
-    def _send(arguments: tuple[Any, ...], backend: Any) -> Any:
+        arguments = namespaces.select(self.address.selector, arguments)
         try:
             return backend.execute_command(*arguments)
         except redis.AuthenticationError:

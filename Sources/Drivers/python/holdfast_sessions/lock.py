@@ -12,9 +12,9 @@ from typing import Any
 
 import redis
 
-from .errors import error_code, is_unknown_option, logger
+from .errors import error_code, logger
 from .lock_policy import LockPolicy
-from .operation import Operation, fields, send, send_preferring
+from .operation import Operation, fields, send
 
 LOCK_MILLISECONDS = 30_000
 WAIT_MILLISECONDS = 15_000
@@ -35,22 +35,22 @@ _holders: weakref.WeakValueDictionary[str, SessionLock] = weakref.WeakValueDicti
 class SessionLock:
     def __init__(
         self, keep_alive: Callable[[SessionLock], Callable[[], object]], policy: Callable[[], LockPolicy],
-        timeout: float, ttl: int = LOCK_MILLISECONDS, wait: int = WAIT_MILLISECONDS,
+        timeout: float,
     ) -> None:
-        """`keep_alive` and `timeout`, in seconds, are the client's; `ttl` and `wait` are in milliseconds.
+        """`keep_alive` and `timeout`, in seconds, are the client's.
 
         `policy` is called at the first read, because only then is the request's view known.
         """
         self.is_wanted = False
         self._policy = policy
-        self.extension_seconds = ttl / 1000 / _EXTENSIONS_PER_TTL
+        self.extension_seconds = LOCK_MILLISECONDS / 1000 / _EXTENSIONS_PER_TTL
         self.extensions_max = int(_HOLD_SECONDS_MAX / self.extension_seconds)
         self._keep_alive = keep_alive
         self._stop_extending: Callable[[], object] = lambda: None
-        self._ttl = ttl
+        self._ttl = LOCK_MILLISECONDS
         # The daemon must reply before the connection times out.
-        self._attempt_seconds = min(wait / 1000, timeout * 0.6)
-        self._default_wait = _WAITS * wait / 1000
+        self._attempt_seconds = min(WAIT_MILLISECONDS / 1000, timeout * 0.6)
+        self._default_wait = _WAITS * WAIT_MILLISECONDS / 1000
         self._held: tuple[str, bytes] | None = None
         self._owner: object = None
 
@@ -93,8 +93,8 @@ class SessionLock:
                 is_waiting, peeked = True, (yield from peek())
 
     def _request(self, session_id: str, milliseconds: int, read: Sequence[Any]) -> Operation[Any]:
-        reply = yield from send_preferring(
-            read, "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", milliseconds, ignore=("NOSESSION",))
+        reply = yield from send(
+            "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", milliseconds, *read, ignore=("NOSESSION",))
         if not reply:
             return None
         token, _, *session = fields(reply)
@@ -130,7 +130,7 @@ class SessionLock:
                 version = yield from send(*command, "TOKEN", held[1], "UNLOCK")
             except redis.ResponseError as error:
                 # A request that has lost its lock relies on the version.
-                if error_code(error) != "LOCKLOST" and not is_unknown_option(error):
+                if error_code(error) != "LOCKLOST":
                     raise
             else:
                 self._forget()
@@ -141,8 +141,7 @@ class SessionLock:
         """Never fails: a lock that cannot be released expires."""
         if held := self._forget():
             try:
-                yield from send_preferring(
-                    ("NOWAIT",), "SESSION.UNLOCK", *held, ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
+                yield from send("SESSION.UNLOCK", *held, "NOWAIT", ignore=("NOSESSION", "LOCKLOST", "UNREPLICATED"))
             except redis.RedisError as error:
                 logger.warning("Cannot release a session lock; it will expire within %d ms: %s", self._ttl, error)
 

@@ -212,7 +212,7 @@ module Holdfast
       def lifetimes = Lifetimes.new(settings, lifetime, own_lifetime)
 
       def attributes
-        { idle: lifetimes.idle, absolute: lifetimes.absolute, ip:, meta: Origin.meta(@request, settings.label) }
+        { idle: lifetimes.idle, absolute: lifetimes.absolute, ip:, meta: Origin.meta(@request, settings) }
       end
 
       def read(cookie_id)
@@ -356,7 +356,7 @@ module Holdfast
           @record.regenerate(@new_id.call, text || @record.text, ip:)
         elsif text && text != @record.text
           renew_lifetimes if new_lifetime? || cut_short?
-          @record.write(text, ip:)
+          @record.write(text)
         end
       end
 

@@ -28,7 +28,7 @@ test('ESM and CommonJS export the same classes', async () => {
   assert(new Store('memory://', { sessionNamespace: 'shop' }) instanceof session.Store);
 });
 
-test('the entry file of earlier releases loads through a symlink', (t) => {
+test('holdfast-store.js loads through a symlink', (t) => {
   const link = path.join(scratch(t), 'holdfast-store.js');
   fs.symlinkSync(`${HOLDFAST_PROJECT}/Sources/Drivers/node/holdfast-store.js`, link);
   const store = new (require(link)(session))({ sendCommand() {} }, { sessionNamespace: '-', idleSeconds: 900, days: 2 });
@@ -63,10 +63,11 @@ test('replies are decoded only when they are complete', () => {
   assert.deepEqual(decode(bytes), { value: ['a', [-7, null, null], 'b', 'ü\r\n'], end: bytes.length });
 });
 
-test('a server that is not holdfastd is reported without the session id', async (t) => {
+test('a server that is not holdfastd, or too old, is reported without the session id', async (t) => {
   const id = unique();
   for (const [reply, cause] of [['HTTP/1.1 400 Bad Request\r\n', /not RESP/],
-    [`-ERR unknown command 'SESSION.GET', with args beginning with: '${id}'\r\n`, /connect to holdfastd/]]) {
+    [`-ERR unknown command 'SESSION.GET', with args beginning with: '${id}'\r\n`, /connect to holdfastd/],
+    ['-ERR SESSION.GET: argument 2 is not a valid option; allowed: IP\r\n', /older than this driver; upgrade/]]) {
     const url = path.join(path.relative('.', scratch(t)), 's');
     const server = net.createServer((socket) => socket.on('error', () => {}).once('data', () => socket.end(reply)));
     await once(server.listen(url), 'listening');
@@ -123,8 +124,9 @@ for (const [name, makeClient] of Object.entries(clients)) {
     await visitor.visit((request) => store.login(request, user));
     const devices = await visitor.read((request) => store.devices(user, request));
     assert.deepEqual(devices.map(({ ip, current }) => [ip, current]), [['127.0.0.1', true]]);
-    assert.equal(await store.loginFailed(user), 1);
-    assert.deepEqual([await store.end(user, devices[0].handle), await store.logOutEverywhere(user)], [true, 0]);
+    assert.equal(await store.countFailedLogin(user), 1);
+    assert.deepEqual([await store.revoke(user, devices[0].handle), await store.logoutEverywhere(user)]
+      .map(({ count }) => count), [1, 0]);
   });
 }
 
@@ -150,5 +152,5 @@ test('sessions pass between this store and the released single-file driver', asy
     }), count);
     ({ cookie } = visitor);
   }
-  assert.equal(await sites[1].store.logOutEverywhere(user), 1);
+  assert.equal((await sites[1].store.logoutEverywhere(user)).count, 1);
 });

@@ -73,7 +73,7 @@ for (const [name, url] of [['the daemon', APP_URL], ['memory://', 'memory://']])
     const expected = [{ type: 'session', ...empty, handle: devices[0].handle, reason: 'killed' },
       { type: 'user', ...empty, user, except: devices[1].handle }, { type: 'user', ...empty, user }];
     await until(() => expected.every((event) => events.some((each) => JSON.stringify(each) === JSON.stringify(event))));
-    assert.deepEqual([await store.countFailedLogin(user), await store.loginFailed(user)], [1, 2]);
+    assert.deepEqual([await store.countFailedLogin(user), await store.countFailedLogin(user)], [1, 2]);
     assert.equal((await app.browser().visit((request) => store.logoutOthers(request))).status, 500);
   });
 
@@ -204,20 +204,6 @@ test('watches keep a limited number of reads in flight', async (t) => {
   for (let index = 0; index < 100; index += 1) watch({ id: unique() });
   await until(() => ended.length === 100);
   assert.equal(peak, 32);
-});
-
-test('on a daemon without ANYIP, a bound session is not taken to have ended', async (t) => {
-  const { store, watch, publish, reads, ended, logs } = await scripted(t,
-    (command, send) => send(command.map((word) => (word === 'ANYIP' ? 'UNKNOWN' : word))));
-  const app = await site(t, { bind: 'enforce' });
-  const [byID, byRequest] = [await device(app), await device(app)];
-  watch(byID);
-  store.watch({ sessionID: byRequest.id, ip: '127.0.0.1' }, () => ended.push(byRequest.id));
-  await until(() => reads.length === 4);
-  await app.store.logoutEverywhere(byRequest.user);
-  await publish({ type: 'user', user: byRequest.user });
-  await until(() => ended.length > 0);
-  assert.deepEqual([ended, logs], [[byRequest.id], []]);
 });
 
 test('a refused subscription is logged once and retried, and close() ends it', async (t) => {

@@ -150,12 +150,12 @@ runTests([
         MemoryState::reset();
         same(Backend::UNKNOWN, backend(['url' => 'memory://'])->get($id, null));
     },
-    'the entry file loads through a symbolic link, without Composer or extensions' => function (): void {
+    'the autoloader loads through a symbolic link, without Composer or extensions' => function (): void {
         $link = getenv('APP_GATES') . '/link.php';
-        symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/HoldfastSessionHandler.php', $link);
+        symlink(getenv('APP_DIRECTORY') . '/vendor/holdfast/sessions/autoload.php', $link);
         $code = 'require $argv[1];'
-            . '$handler = new HoldfastSessionHandler($argv[2], namespace: "-", userKey: false);'
-            . 'echo $handler->logOutEverywhere("nobody");';
+            . '$settings = new Holdfast\Settings(["url" => $argv[2], "namespace" => "-"]);'
+            . 'echo Holdfast\Backend\Backends::open($settings)->logoutAll("nobody", null);';
         $command = [PHP_BINARY, '-n', '-r', $code, $link, getenv('APP_URL')];
         same('0', shell_exec(implode(' ', array_map('escapeshellarg', $command))));
     },
@@ -187,17 +187,6 @@ runTests([
         symlink("$directory/other", "$directory/sessions");
         thrown(HoldfastException::class, fn () => $backend->create(newName(), 'a|i:1;', TIMES));
         same('kept', file_get_contents("$directory/other"));
-    },
-    'an older daemon still locks and looks up' => function (): void {
-        withServer(olderDaemon(), function (string $path): void {
-            [$session, $lookup] = [newSession(['url' => $path]), newSession(['url' => $path])];
-            $session->lock->isRenewed = $lookup->isLookup = $lookup->ignoresBinding = true;
-            same(['a' => 1], $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]));
-            same(true, isLocked($id));
-            // The relay serves one connection at a time.
-            unset($session);
-            same(['a' => 1], $lookup->load($id));
-        });
     },
     'a lock that could not be released ends with its connection' => function (): void {
         $refuse = fn (string $request) => str_contains($request, 'UNLOCK') ? "-OVERLOADED try again\r\n" : null;

@@ -12,13 +12,11 @@ use Holdfast\Symfony\StorageFactory;
 use Holdfast\Symfony\SymfonyFormat;
 use Holdfast\Symfony\SymfonySessions;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
-use Symfony\Component\DependencyInjection\ParameterBag\ContainerBag;
 use Symfony\Component\EventDispatcher\EventDispatcher;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\RequestStack;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpFoundation\Session\Session;
-use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 use Symfony\Component\HttpFoundation\StreamedResponse;
 use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
 
@@ -65,19 +63,6 @@ function publicPage(array $settings, array $server = []): Response
     }
 }
 
-/** Runs the body with Symfony's native storage and HoldfastSessionHandler, as earlier releases did. */
-function former(?string $id, Closure $body): string
-{
-    $handler = new HoldfastSessionHandler(getenv('APP_URL'), namespace: '-', userKey: false);
-    $session = new Session(new NativeSessionStorage(['use_cookies' => 0], $handler));
-    session_id($id ?? '');
-    $session->start();
-    $body($session, $handler);
-    $session->save();
-    $_SESSION = [];
-    return $session->getId();
-}
-
 runTests([
     'the cookie has safe attributes' => function (): void {
         foreach (['https' => true, 'http' => false] as $protocol => $isSecure) {
@@ -106,20 +91,15 @@ runTests([
         same(false, get($id, "/ready?user=$user&password=right")->cookie);
         same([true, null], [get($id, '/logout')->cookie->isCleared(), command('SESSION.GET', $id)]);
     },
-    'the label comes from the secret' => function (): void {
-        steps(null, ['login', $user = newName()]);
-        same([label('symfony', 'conformance')], labelsOf($user));
-    },
-    'ignored options are logged, and the secret is optional' => function (): void {
+    'ignored options are logged' => function (): void {
         [$container, $log] = [new ContainerBuilder(), new ArrayObject()];
         $container->setParameter('session.storage.options', ['sid_length' => 48]);
-        $container->set('parameter_bag', new ContainerBag($container));
         $container->setAlias('session.storage.factory', 'holdfast.storage_factory');
         $container->setAlias('session.handler', 'app.handler');
         $container->register('session.factory')->setArguments([null, null, null]);
         (new HoldfastExtension())->load([['user_key' => 'id', 'logger' => [$log, 'append']]], $container);
         (new HoldfastExtension())->process($container);
-        same(label('symfony', 'PHPSESSID:0'), $container->get(Settings::class)->label->current());
+        $container->get(Settings::class);
         same(['user_key', 'sid_length', 'handler_id'], quotedNames($log));
     },
     'a failed login is counted' => function (): void {
@@ -155,17 +135,12 @@ runTests([
         steps($id, ['delete', '_security_other']);
         same([], command('SESSION.LIST', $user)[1]);
     },
-    'sessions move between this driver and the former setup' => function (): void {
-        $id = former(null, fn (Session $session) => $session->set('a', '1'));
+    "a session that Symfony's native storage has encoded is readable" => function (): void {
+        $meta = ['u' => time(), 'c' => time(), 'l' => 0];
+        $data = '_sf2_attributes|' . serialize(['a' => '1']) . '_sf2_meta|' . serialize($meta);
+        $id = command('SESSION.CREATE', $data)[0];
         same(['1', null], steps($id, ['get', 'a'], ['set', 'b', '2'])->results);
-        former($id, fn (Session $session) => same(['a' => '1', 'b' => '2'], $session->all()));
-    },
-    'the former setup logs in, and its rotation does not undo a logout everywhere' => function (): void {
-        [$id, $user] = [former(null, fn (Session $session) => $session->set('a', '1')), newName()];
-        $id = former($id, fn (Session $session, $handler) => [$session->migrate(true), $handler->belongsTo($user)]);
-        same($user, command('SESSION.GET', $id)[2]);
-        $id = former($id, fn (Session $session) => [$session->migrate(true), command('SESSION.LOGOUTALL', $user)]);
-        same(null, command('SESSION.GET', $id));
+        same(['1', '2'], steps($id, ['get', 'a'], ['get', 'b'])->results);
     },
     'a token whose user class no longer exists can be removed' => function (): void {
         $token = serialize(new UsernamePasswordToken(new SymfonyApp\User($user = newName()), 'other', ['ROLE_USER']));
@@ -211,14 +186,21 @@ runTests([
     },
     'a revocation accepts a user object, and fails with remember-me but no listener' => function (): void {
         $id = steps(null, ['login', $user = newName()])->id;
-        $sessions = new SymfonySessions(backend(), new Settings(), new RequestStack(), new EventDispatcher(), true);
+        $settings = StorageFactory::settings([], [], null, hasRememberMe: true);
+        $sessions = new SymfonySessions(backend(), $settings, new RequestStack(), new EventDispatcher());
         $message = thrown(RememberMeException::class, fn () => $sessions->logoutEverywhere(new SymfonyApp\User($user)));
         same([true, null], [str_contains($message, 'RevokingSessions'), command('SESSION.GET', $id)]);
     },
     "the bundle finds the firewall's remember_me" => function (): void {
         ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
         $sessions = (fn () => $this->sessions)->call($kernel->getContainer()->get(SymfonyApp\Controller::class));
-        same(true, (fn () => $this->hasRememberMe)->call($sessions));
+        same(true, (fn () => $this->settings->frameworkHasRememberMe)->call($sessions));
+    },
+    'a listener for revocations means that the app has remember-me cookies' => function (): void {
+        $events = new EventDispatcher();
+        same(false, StorageFactory::settings([], [], null, $events)->hasRememberMe());
+        $events->addListener(Holdfast\Symfony\RevokingSessions::class, fn () => null);
+        same(true, StorageFactory::settings([], [], null, $events)->hasRememberMe());
     },
     'a job reads a bound session, but a terminate listener does not' => function (): void {
         $id = command('SESSION.CREATE', '_sf2_attributes|' . serialize(['a' => 1]), 'BIND', '192.0.2.1')[0];

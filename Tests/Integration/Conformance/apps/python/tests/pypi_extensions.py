@@ -73,13 +73,17 @@ class FlaskSecurityTests(unittest.TestCase):
             self.site.text(log_out)
             self.assertEqual(self.site.cookies, {})
 
+    def test_sessions_say_that_the_app_has_remember_me_cookies(self):
+        self.log_in()
+        self.assertIn('"remember_me": true', self.site.holdfast.devices(self.user)[0]["meta"])
+
     def test_helpers_accept_the_user_and_both_of_its_ids(self):
         for name_of in (lambda user: user, lambda user: user.id, lambda user: str(user.id), User.get_id):
             self.log_in()
             user = name_of(self.user)
             with self.subTest(user), self.site.app.app_context():
                 self.assertEqual(len(self.site.holdfast.devices(user)), 1)
-                self.assertEqual(self.site.holdfast.log_out_everywhere(user), 1)
+                self.assertEqual(self.site.holdfast.logout_everywhere(user).count, 1)
 
     def test_a_revocation_invalidates_remember_me_cookies_without_a_hook(self):
         site, holdfast = self.site, self.site.holdfast
@@ -103,14 +107,14 @@ class FlaskSecurityTests(unittest.TestCase):
         other = support.create("{}", "USER", self.user.id)
         self.log_in()
         with self.site.app.app_context():
-            self.assertEqual(self.site.holdfast.log_out_everywhere(self.user.get_id()), 1)
+            self.assertEqual(self.site.holdfast.logout_everywhere(self.user.get_id()).count, 1)
         self.assertTrue(support.call("SESSION.GET", other))
 
     def test_an_explicit_login_under_the_primary_key_is_found(self):
         for user in (self.user, self.user.id):
             self.site.text(lambda: self.site.holdfast.login(self.user.id))
             with self.site.app.app_context():
-                self.assertEqual(self.site.holdfast.log_out_everywhere(user), 1)
+                self.assertEqual(self.site.holdfast.logout_everywhere(user).count, 1)
 
 
 class SocketIoTests(unittest.TestCase):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What each driver guarantees with only its required settings."""
 import itertools
+import json
 import unittest
 
 import redis
@@ -180,6 +181,15 @@ class Guarantees:
                 site.helper(name, user, *([handle] if name == "revoke" else []))
             self.assertEqual((raised.exception.revocation.count, site.helper("devices", user)), (1, []))
 
+    def test_sessions_say_whether_the_app_has_remember_me_cookies(self):
+        cases = (({}, None), ({"invalidate_remember_tokens": False}, None), ({"remember_cookies": ["remember"]}, True),
+                 ({"invalidate_remember_tokens": print}, True))
+        for options, expected in cases:
+            with self.subTest(options):
+                site, user, _ = self.logged_in(**options)
+                site.visit(site.rotate)
+                self.assertIs(json.loads(site.helper("devices", user)[0]["meta"]).get("remember_me"), expected)
+
     def test_revoking_a_device_invalidates_remember_me_tokens(self):
         for rotates in (False, True):
             site, user, handle = self.logged_in(invalidate_remember_tokens=(calls := []).append)
@@ -230,6 +240,6 @@ class MigrationTests(unittest.TestCase):
     def test_an_unconfirmed_deletion_in_the_previous_store_fails_the_logout(self):
         relay, session_id = support.Relay(self), support.create("{}")
         relay.unconfirmed, options = "DEL", support.unnamed(relay.path)
-        lifecycle = Lifecycle(session_id, options, DataFormat(bytes, dict, len, None), PreviousStore(0, str, dict), str)
+        lifecycle = Lifecycle(session_id, options, DataFormat(bytes, dict, len, None), PreviousStore(0, str, dict))
         self.assertRaisesRegex(redis.ResponseError, "UNREPLICATED", Client(options).run, lifecycle.logout())
         self.assertIsNone(support.call("SESSION.GET", session_id))
