@@ -47,7 +47,7 @@ import Testing
         try await daemon.waitForLog(fix)
         let client = try await daemon.connect()
         /// Writes, and returns the stamp key's members. Only a stamp's counter has a colon.
-        func write() async throws -> [String] {
+        @Sendable func write() async throws -> [String] {
           #expect(try await client.command("SET", "cart", "7") == .okay)
           let members = try await admin.command("ZRANGE", "holdfast:stamps", "0", "-1")
           return members.elements?.compactMap(\.text) ?? []
