@@ -30,7 +30,7 @@ extension ModelDeployment {
       sentinel.named == master.port,
       sentinel.commandFailover() == nil, let settings = servers?.scenario.settings
     else { return }
-    if settings.repointsReplicas { process(.failoverAccepted(by: address, sentAt: now)) }
+    if settings.repointsReplicas { feed(.failoverAccepted(by: address, sentAt: now)) }
     guard settings.hostLossMilliseconds > 0, settings.durability != .async else { return }
     for replica in replicas.compactMap(node(at:)) where replica.isResponsive {
       replica.isPaused = true
@@ -50,7 +50,7 @@ extension ModelDeployment {
 
   func answer(_ query: LinkQuery) {
     guard let servers else { return }
-    process(.hostLoss(.replicaAnswered(query, servers.answer(query))))
+    feed(.hostLoss(.replicaAnswered(query, servers.answer(query))))
   }
 
   func answer(of sentinel: ModelSentinel, withLists: Bool) -> SentinelPoll {
