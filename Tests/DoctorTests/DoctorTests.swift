@@ -45,7 +45,6 @@ struct DoctorTests {
       "stop-timeout-short", .warning,
       { ($0.stopMilliseconds, $0.drainMilliseconds) = (5_000, 20_000) }
     ),
-    ("sessions-shared", .warning, { $0.unnamedApps = ["django:0a1b2c3d", "rails:4e5f6a7b"] }),
     ("user-crowded", .advice, { ($0.largestUserSessions, $0.perUserMax) = (900, 1_000) }),
     ("keys-former", .advice, { $0.keyLayout = "former" }),
     ("sentinels-too-few", .critical, { $0.sentinels.removeLast() }),

@@ -68,15 +68,12 @@ struct NamespaceFaultTests {
     for (_, subscriber) in apps { #expect(try await subscriber.nextEvent().contains(#""all""#)) }
   }
 
-  /// Half of the sessions are adopted before the fault, and the others during and after it.
-  private static func checkAdoption(_ daemon: Daemon, fault: () async throws -> Void) async throws {
-    let unnamed = try await App(daemon, "shop@9999999999")
-    for n in 0..<40 { _ = try await unnamed.first("CREATE cart\(n) ID \(id)\(n) USER \(n)") }
-    let since = time(nil) + 2
-    try await eventually("the switch") { time(nil) >= since }
-    let shop = try await App(daemon, "shop@\(since)")
-    for (position, n) in (Array(0..<40) + Array(0..<40)).enumerated() {
-      if position == 20 { try await fault() }
+  private static func checkSeparation(_ daemon: Daemon, fault: () async throws -> Void) async throws
+  {
+    let (unnamed, shop) = (try await App(daemon, nil), try await App(daemon, "shop"))
+    for n in 0..<20 { _ = try await shop.first("CREATE cart\(n) ID \(id)\(n) USER \(n)") }
+    try await fault()
+    for n in 0..<20 {
       #expect(try await shop.first("GET \(id)\(n) REASON") == "cart\(n)")
       #expect(try await unnamed.first("GET \(id)\(n)") == nil)
     }
@@ -87,55 +84,31 @@ struct NamespaceFaultTests {
     #expect(try await shop.first("GET \(id)7") == nil)
   }
 
-  private static func checkAdoptionInMigratingSlots(_ rig: ClusterRig) async throws {
-    let id = "a-session-in-a-migrating-slot"
-    _ = try await App(rig.daemon, nil).first("CREATE cart ID \(id) USER ann")
-    let since = time(nil) + 1
-    var migrations: [SlotMigration] = []
-    for tag in [id, "\(id) shop", "ann", "__holdfast__:shop:ann"] {
-      let slot = HashSlot(key: tag.utf8)
-      let owner = try await rig.cluster.owner(of: slot)
-      let target = try #require(rig.shards.first { $0.master !== owner })
-      migrations.append(try await rig.cluster.openSlots([slot], to: target.master))
-    }
-    try await migrations[0].move(keys: ["session:{\(id)}"])
-    try await eventually("the switch") { time(nil) >= since }
-    let shop = try await App(rig.daemon, "shop@\(since)")
-    try await shop.connection.client.send(["SESSION.IN", "shop@\(since)", "SESSION.GET", id])
-    for migration in migrations { try await migration.finish() }
-    #expect(try await shop.connection.receive("the session").elements?.first?.text == "cart")
-    try await rig.cluster.waitUntilConverged()
-    #expect(try await shop.ask("LOGOUTALL ann").elements?.first == .integer(1))
-    #expect(try await shop.first("GET \(id)") == nil)
-  }
-
-  @Test("With Sentinel, apps stay apart, and an app adopts a name through a crash")
+  @Test("With Sentinel, apps stay apart through a crash")
   func sentinel() async throws {
     try await withLab { lab, daemon in
       try await Self.checkLocksAndEvents(daemon)
-      try await Self.checkAdoption(daemon) { await lab.initialMaster.kill() }
+      try await Self.checkSeparation(daemon) { await lab.initialMaster.kill() }
     }
   }
 
-  @Test("On a cluster, apps stay apart, and an app adopts a name through a crash")
+  @Test("On a cluster, apps stay apart through a crash")
   func cluster() async throws {
     try await ClusterRig.with(arguments: setting("sessions.idStorage=plain")) { rig in
       try await Self.checkLocksAndEvents(rig.daemon)
-      try await Self.checkAdoptionInMigratingSlots(rig)
-      try await Self.checkAdoption(rig.daemon) { await rig.shards[0].master.kill() }
+      try await Self.checkSeparation(rig.daemon) { await rig.shards[0].master.kill() }
     }
   }
 
-  @Test("Doctor reports apps that share the unnamed namespace, and a rule limits the namespaces")
-  func doctorAndRules() async throws {
+  @Test("A rule limits the namespaces")
+  func accessRule() async throws {
     let rule = setting("access.rules=uid=\(geteuid()) namespaces=shop+-")
     try await withFixed(arguments: rule) { _, daemon in
-      let steps = [(nil, "flask:1", false), ("shop", "rails:2", false), (nil, "rails:2", true)]
-      for (selector, label, isShared) in steps {
-        _ = try await App(daemon, selector).first(#"CREATE {} USER 1 META {"app":"\#(label)"}"#)
-        #expect(
-          try await Self.tool(daemon, "doctor", "--json").contains("sessions-shared") == isShared)
+      for selector in [nil, "shop"] {
+        #expect(try await App(daemon, selector).ask("LIST 1").errorWord == nil)
       }
+      let refusal = try await App(daemon, "shop@1").ask("LIST 1")
+      #expect("\(refusal)".contains("namespace_since"))
       #expect(try await App(daemon, "blog").ask("LIST 1").errorWord == "DENIED")
       #expect(try await App(daemon, "a{b}").ask("LIST 1").errorWord == "ERR")
       #expect(

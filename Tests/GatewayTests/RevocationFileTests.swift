@@ -35,7 +35,6 @@ import Testing
     defer { unlink(path) }
     var handles = PendingRevocation(members: [Self.hash], epoch: Self.epoch)
     handles.handlesAlone = ["0123456789abcdef01234567"]
-    handles.adoptingUser = Array("__holdfast__:shop:a b".utf8)
     let revocations = [
       PendingRevocation(members: [Self.hash, Array("s:".utf8) + [0, 255, 10]]),
       PendingRevocation(members: [], epoch: Self.epoch), handles,

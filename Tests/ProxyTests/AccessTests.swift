@@ -41,7 +41,7 @@ struct AccessTests {
   @Test(arguments: [
     ("SESSION.IN shop SESSION.GET x", true), ("session.in shop session.list ann", true),
     ("SESSION.IN blog SESSION.GET x", false), ("SESSION.GET x", false), ("SESSION.HELP", true),
-    ("SESSION.IN blog SESSION.LOCK x", false), ("SESSION.IN shop@9999999999 SESSION.GET x", false),
+    ("SESSION.IN blog SESSION.LOCK x", false),
     ("SESSION.IN shop SESSION.ATTACH ann shop:1", true),
     ("SESSION.IN shop SESSION.ATTACH ann blog:1", false),
     ("SUBSCRIBE __holdfast__:namespace:shop __holdfast__:revocations", true),

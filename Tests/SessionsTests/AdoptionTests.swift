@@ -23,6 +23,18 @@ import Testing
     }
   }
 
+  @Test func aRetriedLogoutBlocksAnAdoptionThatAFailoverHasLost() async throws {
+    try await withSessions { rig, shop in
+      (shop.selector, shop.isConfirming) = ("shop", false)
+      _ = try shop.create("{}", "ID", Self.id, "IFNOTREVOKED")
+      try shop.run("DESTROY", Self.id)
+      let pending = try #require(shop.last?.pendingRevocations.first)
+      _ = try shop.client.command([bytes("DEL")] + shop.allKeys())
+      try shop.run(.retry(pending, SessionContext(rig.configuration)))
+      #expect(try shop.run("CREATE", "{}", "ID", Self.id, "IFNOTREVOKED").word == "IDTAKEN")
+    }
+  }
+
   @Test func aRejectedAdoptionCanBeRepeated() async throws {
     try await withSessions { _, runner in
       let other = text(try runner.create("{}", "USER", "ann"))

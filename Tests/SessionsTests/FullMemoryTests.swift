@@ -27,17 +27,6 @@ import Testing
     _ = try runner.redis(bytes("CONFIG"), bytes("SET"), bytes("maxmemory"), bytes("1"))
   }
 
-  @Test func aSessionIsAdoptedAndCanBeRevoked() async throws {
-    try await withRedis { runner in
-      let id = text(try runner.create("cart", "USER", "u"))
-      try Self.fill(runner)
-      (runner.selector, runner.unixSeconds) = ("shop@9999999999", 9_999_999_999)
-      #expect(try runner.run("GET", id)["data"].text == "cart")
-      try runner.run("LOGOUTALL", "u")
-      #expect(try runner.run("GET", id).word == "nil")
-    }
-  }
-
   @Test func existingSessionIsReadableAndSlidesAtMaxmemory() async throws {
     try await withRedis { runner in
       let id = try runner.create("a", "USER", "u")

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import Glibc
 import RESP
 import RedisLab
 import TestSupport
@@ -9,9 +8,7 @@ import Testing
 
 /// The manual's procedure for removing an app's name: a logout of all users comes first.
 @Suite(.needsRedis) struct NamespaceRemovalTests {
-  enum Leftover: CaseIterable {
-    case logoutWithoutLabels, nameWithoutTime, endedAdoption, lostAdoption, signedCookie, redisKey
-  }
+  enum Leftover: CaseIterable { case unnamedSession, signedCookie, redisKey }
 
   /// Without the procedure, each case is a control in which the session comes back.
   @Test(arguments: Leftover.allCases, [true, false])
@@ -20,12 +17,7 @@ import Testing
   ) async throws {
     try await withSessions { rig, unnamed in
       let (shop, id) = (try rig.connect(), "a-session-from-before-the-name")
-      shop.unixSeconds = Int64(time(nil) + 3600)
-      shop.selector = leftover == .nameWithoutTime ? "shop" : "shop@\(shop.unixSeconds)"
-      if leftover == .endedAdoption { shop.unixSeconds += 30 * 86_400 }
-      func logIn() throws {
-        try unnamed.run("CREATE", "cart", "ID", id, "USER", "ann", "META", #"{"app":"flask:1"}"#)
-      }
+      shop.selector = "shop"
       func isAdmitted(by app: Runner) throws -> Bool {
         if leftover == .signedCookie || leftover == .redisKey {
           let command = leftover == .redisKey ? "IMPORT" : "CREATE"
@@ -35,16 +27,9 @@ import Testing
       }
 
       switch leftover {
-      case .logoutWithoutLabels, .nameWithoutTime, .endedAdoption:
-        try logIn()
+      case .unnamedSession:
+        try unnamed.run("CREATE", "cart", "ID", id, "USER", "ann")
         try shop.run("LOGOUTALL", "ann")
-      case .lostAdoption:
-        try logIn()
-        try shop.run("DESTROY", id)
-        let logout = try #require(shop.last?.logouts.first)
-        _ = try unnamed.client.command([bytes("DEL")] + unnamed.allKeys())
-        try logIn()
-        try shop.run(.retry(logout, SessionContext(rig.configuration)))
       case .signedCookie:
         #expect(try isAdmitted(by: shop))
         try shop.run("DESTROY", id)

@@ -56,17 +56,49 @@ import Testing
     }
   }
 
-  @Test(arguments: [
-    "", "-", "a b", "a{b}", "a:b", "ü", "a@", "a@-1", "a@1767225600000", "@1", "a,b", "a@,b",
-    "a@1,", "a@1,b c",
-  ])
-  func rejectsInvalidSelectors(_ text: String) { #expect(NamespaceSelector(text.utf8) == nil) }
+  @Test(arguments: ["", "-", "a b", "a{b}", "a:b", "ü", "a@1", "a,b"])
+  func rejectsInvalidNames(_ text: String) { #expect(Namespace(text.utf8) == nil) }
 
-  @Test func aPostponedCommandKeepsItsLabels() {
+  @Test(arguments: ["shop@1767225600", "shop@1,flask:1"])
+  func aSwitchTimeIsRefusedWithTheUpgradeStep(_ selector: String) async throws {
+    try await withSessions { _, app in
+      app.selector = selector
+      guard case .error(let error) = try app.run("LIST", "ann") else {
+        throw LabError.failed("the command was accepted")
+      }
+      #expect(error.hasPrefix("ERR") && error.contains("remove the driver's namespace_since"))
+    }
+  }
+
+  @Test func aPostponedCommandWithASwitchTimeRunsInItsNamespace() {
     let user = bytes("__holdfast__:shop@1,flask 1:a: b")
-    let words = SessionRequest.rebuild(.logoutAll, qualifiedUser: user, [])
-    #expect(
-      words.map { text($0) } == ["SESSION.IN", "shop@1,flask:1", "SESSION.LOGOUTALL", "a: b"])
+    let words = SessionRequest.rebuild(.logoutAll, storedUser: user, [])
+    #expect(words.map { text($0) } == ["SESSION.IN", "shop", "SESSION.LOGOUTALL", "a: b"])
+  }
+
+  @Test func aDriversMarkerUserHasNoEvent() {
+    let events = RevocationEvents(SessionConfiguration())
+    #expect(events.concerns(events.user(bytes("ann"), sparing: []), .unnamed))
+    #expect(!events.concerns(events.user(bytes("holdfast-logout:1f"), sparing: []), .unnamed))
+  }
+
+  /// In a namespace, 1.3 stored the spared session's handle in the logout marker.
+  @Test func aRetryDoesNotUndoALaterLogoutIfTheMarkerHasAHandle() async throws {
+    try await withSessions { rig, shop in
+      (shop.selector, shop.isConfirming) = ("shop", false)
+      _ = try shop.create("a", "USER", "ann")
+      try shop.run("LOGOUTALL", "ann")
+      let pending = try #require(shop.last?.pendingRevocations.first)
+      let between = try shop.create("b", "USER", "ann")
+      let user = bytes("__holdfast__:shop:ann")
+      // Without an index, only the epoch revokes the session.
+      _ = try shop.redis(bytes("DEL"), shop.keys.index(ofUser: user))
+      try shop.run("LOGOUTALL", "ann")
+      let handle = bytes(String(repeating: "a", count: 24))
+      _ = try shop.redis(bytes("SETEX"), shop.keys.logoutMarker(ofUser: user), bytes(600), handle)
+      try shop.run(.retry(pending, SessionContext(rig.configuration)))
+      #expect(try shop.run("GET", text(between)).word == "nil")
+    }
   }
 
   @Test(arguments: ["__holdfast__::admin", "__holdfast__:shop:admin"])
@@ -78,9 +110,8 @@ import Testing
     try await withSessions { rig, administrator in
       let shop = try rig.connect()
       shop.selector = "shop"
-      let id = text(try shop.create("cart", "USER", "1", "META", #"{"app":"flask:1"}"#))
-      _ = try administrator.create("{}", "META", #"{"app":"rails:2"}"#)
-      #expect(try administrator.run("STATS", "APPS") == .map([("rails:2", .integer(1))]))
+      let id = text(try shop.create("cart", "USER", "1"))
+      _ = try administrator.create("{}")
       #expect(try shop.run("STATS", "DURATION")["count"] == .integer(1))
       let totals = try administrator.run("STATS", "ACTIVE", "ALL")
       #expect(totals["active"] == .integer(2))

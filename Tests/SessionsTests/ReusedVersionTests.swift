@@ -100,10 +100,10 @@ import Testing
     }
   }
 
-  enum Event: CaseIterable { case regeneration, readInGracePeriod, adoption, eviction }
+  enum Event: CaseIterable { case regeneration, readInGracePeriod, eviction }
 
   @Test(arguments: Event.allCases, ["SET", "REGENERATE"])
-  func detectsAReusedVersionAfterRegenerationAdoptionOrEviction(_ event: Event, command: String)
+  func detectsAReusedVersionAfterRegenerationOrEviction(_ event: Event, command: String)
     async throws
   {
     for isLossless in [false, true] {
@@ -113,9 +113,6 @@ import Testing
         switch event {
         case .regeneration, .readInGracePeriod:
           try rig.connect().run("REGENERATE", read.liveID, "GRACE", "600000")
-        case .adoption:
-          app.unixSeconds = Int64(time(nil) + 3600)
-          app.selector = "shop@\(app.unixSeconds)"
         case .eviction:
           app.beforeCall = { call in
             guard call.isWrite else { return }

@@ -79,9 +79,8 @@ final class Runner {
   let isReplaying: Bool
   var isConfirming = true
   var isFenced = false
-  /// The argument of `SESSION.IN` for every command, and the time at which it is evaluated.
+  /// The argument of `SESSION.IN` for every command.
   var selector: String?
-  var unixSeconds = Int64.max
   var pendingEpochs = PendingEpochs()
   /// Nobody else writes: a read run twice finds the same.
   var isAlone = true
@@ -121,7 +120,7 @@ final class Runner {
     let words: [[UInt8]] = wrapper + [bytes("session.") + arguments[0]] + arguments.dropFirst()
     let context = SessionContext(configuration, pendingEpochs: pendingEpochs, reads: reads)
     let parsed = RequestArguments.withView(of: words) {
-      SessionOperation.parse($0, context, unixSeconds: unixSeconds, random: &random)
+      SessionOperation.parse($0, context, random: &random)
     }
     switch parsed {
     case .refused(let reply): return reply
@@ -215,7 +214,7 @@ final class Runner {
     // Its second run finds its nonce and refuses, and the long script reports the first run.
     case "write": return second
     // They tell the time, or what they have found to do.
-    case "read", "adoptclaim", "erase", "move", nil: return second
+    case "read", "erase", "move", nil: return second
     // Times come last: the clock's, and the entries' scores.
     case "create", "attach":
       if isAlone { #expect(first.elements?.dropLast() == second.elements?.dropLast()) }

@@ -192,8 +192,6 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var largestUserSessions: Int64 = 0
   /// The key format that `SESSION.STATS ACTIVE` reports; nil if unknown.
   package var keyLayout: String?
-  /// The app labels in a sample of the sessions that have no namespace.
-  package var unnamedApps: [String] = []
   /// How many sessions a user may have.
   package var perUserMax: Int64 = 0
   /// Files of secrets that every user of this host can read.

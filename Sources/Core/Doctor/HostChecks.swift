@@ -5,7 +5,7 @@ extension Doctor {
   static let hostChecks: [Check] = [
     notServing, failingRequests, troubles, descriptors, memory, stopTimeout, backlog, unseenClients,
     secrets,
-    certificates, serverCertificates, unverified, crowdedUser, sharedNamespace, formerKeys,
+    certificates, serverCertificates, unverified, crowdedUser, formerKeys,
   ]
 
   /// An outage is a finding even if no cause is found.
@@ -143,19 +143,6 @@ extension Doctor {
         "At the limit, each login revokes that user's oldest session. Make automated clients "
           + "reuse their session, or give it a short IDLE timeout."
       )
-    ]
-  }
-
-  private static let sharedNamespace: Check = { facts in
-    guard facts.unnamedApps.count > 1 else { return [] }
-    return [
-      Finding(
-        .warning, "sessions-shared", "sessions",
-        "\(facts.unnamedApps.count) apps appear to share the unnamed session namespace, including "
-          + facts.unnamedApps.prefix(5).joined(separator: ", "),
-        "A login to one app may be valid in the others. Set each app's namespace as described in "
-          + "guides/namespaces.md; apps that share sessions on purpose get the same one. An app "
-          + "that has changed its secret counts twice until its older sessions expire.")
     ]
   }
 

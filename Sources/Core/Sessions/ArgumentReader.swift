@@ -137,7 +137,7 @@ struct ArgumentReader {
 
   /// Throws inside `SESSION.IN`, for a command that is not limited to one namespace.
   func requireAllNamespaces(_ what: String) throws(CommandError) {
-    guard !request.isWrapped else {
+    guard !request.namespace.isNamed else {
       throw failure("\(what) covers all namespaces, so it cannot be used with SESSION.IN")
     }
   }

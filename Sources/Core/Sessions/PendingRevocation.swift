@@ -23,7 +23,7 @@ public struct PendingRevocation: Sendable, Hashable {
   }
 
   /// A command that must run again once a cluster's half-open slot is repaired. Its user is a
-  /// ``SessionRequest/qualified(user:)``.
+  /// stored ID: see ``Namespace/stored(user:)``.
   package enum Postponed: Sendable, Hashable {
     case kill(user: [UInt8], handle: [UInt8])
     /// It omits `EXCEPT`, whose argument is a credential.
@@ -44,8 +44,6 @@ public struct PendingRevocation: Sendable, Hashable {
   public var hasPlainIDs = false
   /// The epoch change, if this is a `SESSION.LOGOUTALL`.
   public var epoch: Epoch?
-  /// The named user into whom the sessions of ``epoch``'s unnamed user can be adopted, or empty.
-  package var adoptingUser: [UInt8] = []
   /// Whether this logout of all users had finished, so that only a lost epoch needs another scan.
   package var wasComplete = false
   /// A Unix time. A key that was attached later is a new login, although its handle matches.

@@ -8,7 +8,7 @@ import RESP
 package struct RevocationEvents: Sendable {
   package static let channel: StaticString = "__holdfast__:revocations"
 
-  /// A subscription to this prefix and a ``NamespaceSelector`` selects that namespace's events.
+  /// A subscription to this prefix and a name selects that namespace's events.
   /// Unlike other connection state, clients restore it when they reconnect.
   private static let selectorPrefix = bytes("__holdfast__:namespace:")
 
@@ -51,7 +51,7 @@ package struct RevocationEvents: Sendable {
 
   /// Whether an event is about this namespace, under this prefix and in this database.
   package func concerns(_ event: [UInt8], _ namespace: Namespace) -> Bool {
-    // Drivers log out such a user only to leave a marker, and an app could not look it up.
+    // The drivers of 1.3 log out such a user only to leave a marker. An app could not look it up.
     guard !event.starts(with: (head(namespace) + #""type":"user","user":"holdfast-logout:"#).utf8)
     else { return false }
     return event.starts(with: head(namespace).utf8) || event == allUsers
@@ -66,7 +66,7 @@ package struct RevocationEvents: Sendable {
     return fields.last?.bulk ?? []
   }
 
-  /// The unvalidated selector in a channel's name, or nil for any other channel.
+  /// The unvalidated namespace in a channel's name, or nil for any other channel.
   package static func selector(inChannel name: some Collection<UInt8>) -> [UInt8]? {
     name.starts(with: selectorPrefix) ? Array(name.dropFirst(selectorPrefix.count)) : nil
   }

@@ -157,12 +157,12 @@ public final class SessionCommand: Sendable {
       "Counts a successful or failed login. Failures are also counted by address. Returns "
         + "the user's counts for today: ok and fail."),
     SessionCommand(
-      .stats, "LOGINS from to | FAILURES day [COUNT n] | ACTIVE [ALL] | DURATION | USER uid | APPS",
+      .stats, "LOGINS from to | FAILURES day [COUNT n] | ACTIVE [ALL] | DURATION | USER uid",
       2...5,
       writes: false,
       "Returns statistics. Days are YYYY-MM-DD in UTC. FAILURES lists the users and "
         + "addresses with the most failed logins; if very many fail, its counts are upper "
-        + "bounds. ALL covers all namespaces. DURATION and APPS are based on a sample."),
+        + "bounds. ALL covers all namespaces. DURATION is based on a sample."),
     SessionCommand(
       .sweep,
       "[DRYRUN|REMOVE|REKEY [PLAIN]|UPGRADE] [PATTERN p [DB n]] [RATE keys/s] [FOR s] [CURSOR c]",

@@ -55,11 +55,10 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   ///   - clientDatabase: The client's selected database, where attached and imported keys are.
   package static func parse(
     _ arguments: RequestArguments, _ context: SessionContext,
-    clientDatabase: Int64? = nil, unixSeconds: Int64 = .max,
-    random: inout some RandomNumberGenerator
+    clientDatabase: Int64? = nil, random: inout some RandomNumberGenerator
   ) -> Parsed {
-    guard let request = SessionRequest(arguments, unixSeconds: unixSeconds) else {
-      return .refused(.error(SessionRequest.invalidSelector))
+    guard let request = SessionRequest(arguments) else {
+      return .refused(.error(SessionRequest.refusal(of: arguments)))
     }
     guard let name = request.arguments.argument(0), let command = SessionCommand.named(name) else {
       return .refused(.error("ERR unknown SESSION command; see SESSION.HELP"))
@@ -81,9 +80,6 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
       reader.packed = packed
       let work = try context.work(for: command, &reader, &random)
       try reader.finish()
-      if request.isWrapped, let adopting = try context.adopting(work, reader, &random) {
-        return .operation(SessionOperation(command, adopting))
-      }
       return .operation(SessionOperation(command, consume work))
     } catch {
       return .refused(.error(error.text))

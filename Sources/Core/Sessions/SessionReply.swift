@@ -40,6 +40,10 @@ extension SessionReply {
     .value(.map(pairs.map { RESPValue.Pair(key: .bulk(Array($0.0.utf8)), value: $0.1) }))
   }
 
+  func field(_ name: String) -> RESPValue? {
+    if case .fields(let fields) = self { fields.first { $0.name == name }?.value } else { nil }
+  }
+
   /// Appends the reply in the given protocol version.
   public func write(into bytes: inout [UInt8], _ version: RESPVersion) {
     switch self {

@@ -28,8 +28,6 @@ protocol SessionWork: Sendable {
   var needsVersionCheck: Bool { get }
   /// The session that it currently applies to.
   var target: SessionTarget? { get }
-  /// The session that a logout keeps.
-  var sparedSession: SessionTarget? { get }
   var isKeyspaceScan: Bool { get }
   var isLogin: Bool { get }
   var isUndoing: Bool { get }
@@ -56,7 +54,6 @@ extension SessionWork {
   mutating func masterChanged() {}
   var isOutdated: Bool { false }
   var target: SessionTarget? { nil }
-  var sparedSession: SessionTarget? { nil }
   var isKeyspaceScan: Bool { false }
   var isLogin: Bool { false }
   var isUndoing: Bool { false }

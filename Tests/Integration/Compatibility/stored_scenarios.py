@@ -169,16 +169,14 @@ def _scoped(selector, *command):
 
 def namespaces(stock):
     """Two apps have the same users, so a key that lacks its namespace changes the other app's replies."""
-    unnamed = {name: stock.create("adopted", "USER", "una") for name in ("shop", "blog")}
-    switch = int(time.time()) + 1
-    wait_until("the switch to the names", lambda: time.time() > switch + 0.1)
+    stock.ask("SESSION.DESTROY", stock.create("unnamed", "USER", "una"))
     stock.create("escaped", "USER", "__holdfast__:shop:ann")
     stock.watch_user("__holdfast__:shop:ann")
     last_reads = []
-    for name, session in unnamed.items():
+    for name in ("shop", "blog"):
         app = Stock(lambda *command, name=name: stock.ask(*_scoped(name, *command)))
         app.attached = stock.attached
-        stock.ask(*_scoped(f"{name}@{switch}", "SESSION.GET", app.watch(session)))
+        app.regenerate(app.create("named", "USER", "una"), "GRACE", 0)
         app.attach("una", f"fw:{name}")
         app.watch_user("una")
         for part in (users, _locks, _statistics, adoption_markers, logout_markers):
@@ -222,8 +220,7 @@ def revocations(stock):
         ["SESSION.KILL", "pia", *stock.handles("pia")],
         ["SESSION.LOGOUTALL", "pat", *spared],
         _scoped("shop", "SESSION.LOGOUTALL", "nan"),
-        # Before an app's switch to its name, the state file also records the user's future name.
-        _scoped(f"blog@{int(time.time()) + 3600}", "SESSION.LOGOUTALL", "ned"),
+        ["SESSION.LOGOUTALL", "ned"],
     ]
     return {"sessions": sessions, "keys": [key, named_key]}, commands
 

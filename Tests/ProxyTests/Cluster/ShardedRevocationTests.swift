@@ -126,15 +126,14 @@ import Testing
     #expect(applied() == before + 1 && rig.denied.isEmpty)
   }
 
-  /// Without the time, the command would miss the sessions on the other side of the switch.
   @Test(arguments: [false, true])
-  func aPostponedRevocationKeepsTheTimeOfTheSwitch(isRestored: Bool) throws {
+  func aPostponedRevocationKeepsItsNamespace(isRestored: Bool) throws {
     answerScripts(with: "*3\r\n$2\r\nOK\r\n*0\r\n$1\r\n0\r\n")
-    rig.worker.host.wallClockMicroseconds = { 0 }
-    let slot = HashSlot(key: "ann".utf8).index
+    let user = "__holdfast__:shop:ann"
+    let slot = HashSlot(key: user.utf8).index
     cluster.halfOpenSlots = SlotSet(slot..<slot + 1)
     cluster.publish()
-    let command = "SESSION.IN shop@0 SESSION.KILL ann " + String(repeating: "a", count: 24)
+    let command = "SESSION.IN shop SESSION.KILL ann " + String(repeating: "a", count: 24)
     #expect(replies(to: command) == ["[:0 pending]"])
     if isRestored {
       var restored = PostponedRevocations()
@@ -145,8 +144,8 @@ import Testing
       return #expect(due?.frame == frame)
     }
     var isSearched = false
-    cluster.masters[cluster.owner(of: "ann")].scriptAnswer = { command in
-      if command.contains(where: { $0.contains("{ann}") }) { isSearched = true }
+    cluster.masters[cluster.owner(of: user)].scriptAnswer = { command in
+      if command.contains(where: { $0.contains("{\(user)}") }) { isSearched = true }
       return Array("*3\r\n$2\r\nOK\r\n*0\r\n$1\r\n0\r\n".utf8)
     }
     cluster.halfOpenSlots = SlotSet()

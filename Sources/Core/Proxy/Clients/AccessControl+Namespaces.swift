@@ -18,13 +18,10 @@ extension AccessControl {
     let selectors: [[UInt8]] =
       command == nil
       ? arguments.copied.compactMap { RevocationEvents.selector(inChannel: $0) }
-      : SessionRequest.unwrap(arguments).map { [Array($0.selector)] } ?? []
-    let now = context.host.unixSeconds
-    // An invalid selector reaches nothing.
+      : SessionRequest.unwrap(arguments).map { [Array($0.name)] } ?? []
+    // An invalid name reaches nothing.
     let reached: [Namespace] =
-      selectors.isEmpty
-      ? [.unnamed]
-      : selectors.flatMap { NamespaceSelector($0)?.reachable(atUnixSeconds: now) ?? [] }
+      selectors.isEmpty ? [.unnamed] : selectors.compactMap { Namespace($0) }
     return reached.first { !rule.allows($0) }.map {
       noteAccessRefused(client, rule, $0.isNamed ? "namespace \($0.text)" : "the unnamed namespace")
     }
@@ -39,12 +36,9 @@ extension AccessControl {
       let event = RESPValue(reply: message)
         .flatMap({ RevocationEvents.event(in: $0, includesPatterns: isBound) })
     else { return false }
-    let (selectors, now) = (
-      client.pinned.subscriptions.namespaceSelectors, context.host.unixSeconds
-    )
+    let selectors = client.pinned.subscriptions.namespaceSelectors
     let wanted: [Namespace] =
-      selectors.isEmpty
-      ? [.unnamed] : selectors.compactMap { NamespaceSelector($0)?.current(atUnixSeconds: now) }
+      selectors.isEmpty ? [.unnamed] : selectors.compactMap { Namespace($0) }
     let events = RevocationEvents(configuration.sessions)
     return !wanted.contains { rule?.allows($0) != false && events.concerns(event, $0) }
   }

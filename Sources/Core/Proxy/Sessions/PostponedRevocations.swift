@@ -50,12 +50,11 @@ struct PostponedRevocations {
   /// - Parameter request: A command that has been parsed successfully.
   func command(_ kind: SessionCommand.Kind, _ request: SessionRequest) -> Command {
     let arguments = request.arguments
-    let user = request.qualified(user: Array(arguments[1]))
+    let user = request.namespace.stored(user: Array(arguments[1]))
     var record = PendingRevocation(members: [])
     record.postponed =
       kind == .kill ? .kill(user: user, handle: Array(arguments[2])) : .logoutAll(user: user)
-    let whole = SessionRequest.rebuild(kind, qualifiedUser: user, Array(arguments.copied[2...]))
-    return Command(whole, record: record, repairCount: repairCount)
+    return Command(request.copied, record: record, repairCount: repairCount)
   }
 
   /// Schedules a command that the old process saved. Its slot may have been repaired since.
@@ -63,8 +62,8 @@ struct PostponedRevocations {
     guard let postponed = record.postponed else { return }
     let arguments: [[UInt8]] =
       switch postponed {
-      case .kill(let user, let handle): SessionRequest.rebuild(.kill, qualifiedUser: user, [handle])
-      case .logoutAll(let user): SessionRequest.rebuild(.logoutAll, qualifiedUser: user, [])
+      case .kill(let user, let handle): SessionRequest.rebuild(.kill, storedUser: user, [handle])
+      case .logoutAll(let user): SessionRequest.rebuild(.logoutAll, storedUser: user, [])
       }
     let command = Command(arguments, record: record, repairCount: repairCount)
     command.isRestored = true

@@ -8,8 +8,8 @@ extension SessionRunner {
   func handle(_ client: Client, _ kind: SessionCommand.Kind, _ arguments: RequestArguments)
     -> Disposition
   {
-    guard let request = SessionRequest(arguments, unixSeconds: context.host.unixSeconds) else {
-      context.reply(client) { $0.writeError(SessionRequest.invalidSelector) }
+    guard let request = SessionRequest(arguments) else {
+      context.reply(client) { $0.writeError(SessionRequest.refusal(of: arguments)) }
       return .done
     }
     if kind == .create || kind == .import, let reason = configuration.newSessionRefusal {
@@ -19,7 +19,7 @@ extension SessionRunner {
     return switch kind {
     case .lock: handleLock(client, request, on: startingShard(ofLock: request))
     case .extend, .unlock:
-      hostCommands.handleLock(client, request.resolvedArguments, on: startingShard(ofLock: request))
+      hostCommands.handleLock(client, request.copied, on: startingShard(ofLock: request))
     case .sweep where !access.maySweep(client, request.arguments): .done
     case .logoutAll where !access.mayLogOut(client, request.arguments): .done
     case .create, .get, .set, .touch, .regenerate, .destroy, .bind, .list, .kill, .logoutAll,

@@ -74,11 +74,8 @@ extension SessionRunner {
   }
 
   func repeatRevocation(_ command: PostponedRevocations.Command, on client: Client) {
-    let unixSeconds = context.host.unixSeconds
     let parsed = reader.withArguments(command.frame) {
-      SessionOperation.parse(
-        $0, backlog.context, clientDatabase: 0, unixSeconds: unixSeconds,
-        random: &context.host.random)
+      SessionOperation.parse($0, backlog.context, clientDatabase: 0, random: &context.host.random)
     }
     guard case .operation(var operation) = parsed else {
       backlog.postponedRevocations.drop(command)

@@ -30,7 +30,7 @@ extension SessionRunner {
   /// Passes a lock command to the host, and starts its read if it has one.
   func handleLock(_ client: Client, _ request: SessionRequest, on shard: Upstream?) -> Disposition {
     guard let split = LockWithRead(request) else {
-      return hostCommands.handleLock(client, request.resolvedArguments, on: shard)
+      return hostCommands.handleLock(client, request.copied, on: shard)
     }
     let parsed = RequestArguments.withView(of: split.read) {
       SessionOperation.parse($0, backlog.context, random: &context.host.random)

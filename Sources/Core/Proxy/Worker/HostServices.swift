@@ -27,7 +27,6 @@ public struct HostServices {
   public var random = RandomSource()
   /// The time of day, in microseconds since 1970: `TIME` answers with it.
   public var wallClockMicroseconds: () -> Int64 = { HostClock.wallMicroseconds }
-  var unixSeconds: Int64 { wallClockMicroseconds() / 1_000_000 }
   /// A client's supplementary groups, asked of the kernel when a rule depends on them.
   public var groupsOf: (ClientID) -> [UInt32] = { _ in [] }
   /// Whether a client holds a session lock or a driver's lock. Such a client is never idle.

@@ -46,8 +46,7 @@ extension SessionContext {
     let needsNonce = !options.user.isEmpty || id != nil
     return SessionCreate(
       self, target, source, options, nonce: needsNonce ? nonce(&random) : [], isGiven: id != nil,
-      isLogin: isLogin, checksLogouts: checksLogouts,
-      checksUnnamedMarkers: reader.request.adoption != nil)
+      isLogin: isLogin, checksLogouts: checksLogouts)
   }
 }
 
@@ -78,8 +77,6 @@ struct SessionCreate: Procedure {
   private var replacement: StoredData?
   /// The option `IFNOTREVOKED`.
   private let checksLogouts: Bool
-  /// The app has recently left the unnamed namespace, whose markers therefore still count.
-  private let checksUnnamedMarkers: Bool
   private var data: StoredData?
   private var idleMilliseconds: Int64
   private var lifeMilliseconds: Int64
@@ -96,7 +93,7 @@ struct SessionCreate: Procedure {
 
   init(
     _ context: SessionContext, _ new: SessionTarget, _ source: Source, _ options: LoginOptions,
-    nonce: [UInt8], isGiven: Bool, isLogin: Bool, checksLogouts: Bool, checksUnnamedMarkers: Bool
+    nonce: [UInt8], isGiven: Bool, isLogin: Bool, checksLogouts: Bool
   ) {
     flow = Flow(context)
     self.new = new
@@ -105,7 +102,6 @@ struct SessionCreate: Procedure {
     self.isGiven = isGiven
     self.isLogin = isLogin
     self.checksLogouts = checksLogouts
-    self.checksUnnamedMarkers = checksUnnamedMarkers
     switch source {
     case .data(let stored): (data, imported) = (stored, nil)
     case .key(let entry, let replacement):
@@ -326,22 +322,10 @@ struct SessionCreate: Procedure {
   /// logout that the check misses then replaces an epoch of the new session, and so revokes it.
   private mutating func unlessRevoked(then next: @escaping Next) -> SessionStep {
     guard checksLogouts else { return next(&self) }
-    var users: [[UInt8]] = options.user.isEmpty ? [[]] : [options.user, []]
-    if checksUnnamedMarkers, !options.user.isEmpty {
-      users.append(Namespace.unnamed.stored(user: Namespace.split(user: options.user).user))
-    }
+    let users: [[UInt8]] = options.user.isEmpty ? [[]] : [options.user, []]
     if users.contains(where: { context.pendingEpochs.hasLogout(of: $0) }) { return refuseRevoked() }
     return send(users.map { .command("EXISTS", [keys.logoutMarker(ofUser: $0)]) }) { work, found in
-      found.allSatisfy { $0 == .integer(0) }
-        ? work.checkUnnamedID(then: next) : work.refuseRevoked()
-    }
-  }
-
-  private mutating func checkUnnamedID(then next: @escaping Next) -> SessionStep {
-    guard checksUnnamedMarkers, imported == nil else { return next(&self) }
-    let marker = keys.adoptionMarker(new.id.stored(as: context.configuration.idStorage))
-    return send([.command("EXISTS", [marker])]) {
-      $1 == [.integer(0)] ? next(&$0) : .reply(.idTaken)
+      found.allSatisfy { $0 == .integer(0) } ? next(&work) : work.refuseRevoked()
     }
   }
 

@@ -10,10 +10,7 @@ extension SessionContext {
     guard handle.count == 24, handle.allSatisfy(Hexadecimal.isDigit) else {
       return ImmediateReply(reply: Confirmation.reply(count: 0, isConfirmed: true))
     }
-    return SessionKill(
-      self, user: user, counterpart: reader.request.counterpart(ofUser: user),
-      nonce: nonce(&random),
-      handle: handle)
+    return SessionKill(self, user: user, nonce: nonce(&random), handle: handle)
   }
 }
 
@@ -21,11 +18,7 @@ extension SessionContext {
 /// at a time. If the session was regenerated since it was listed, its current id is revoked.
 struct SessionKill: Procedure {
   var flow: Flow<Self>
-  private var user: [UInt8]
-  /// Searched next, because the handle may be from the other side of the app's switch to a name.
-  private var counterpart: SessionRequest.Counterpart?
-  /// Set while a named app searches the unnamed sessions that it can adopt.
-  private var adoption: AdoptionRule?
+  private let user: [UInt8]
   private let nonce: [UInt8]
   private let handle: [UInt8]
   private var pages = 0
@@ -36,23 +29,14 @@ struct SessionKill: Procedure {
   private(set) var logouts: [PendingRevocation] = []
   private(set) var pendingRevocations: [PendingRevocation] = []
 
-  init(
-    _ context: SessionContext, user: [UInt8], counterpart: SessionRequest.Counterpart?,
-    nonce: [UInt8], handle: [UInt8]
-  ) {
+  init(_ context: SessionContext, user: [UInt8], nonce: [UInt8], handle: [UInt8]) {
     flow = Flow(context)
     self.user = user
-    self.counterpart = counterpart
     self.nonce = nonce
     self.handle = handle
   }
 
   var confirmsEarlierRevocations: Bool { !isFound }
-
-  private func belongsToAnotherApp(_ status: EntryStatus) -> Bool {
-    guard let adoption, status.isLive else { return false }
-    return !adoption.covers(status)
-  }
 
   mutating func begin() -> SessionStep {
     hasTriedStrandedIndex = false
@@ -84,7 +68,7 @@ struct SessionKill: Procedure {
     let isCopy = entry.attached != nil && index != attached
     return send(isCopy ? [.command("ZSCORE", [attached, entry.member])] : []) { work, scores in
       let original = scores.first?.bulk.map { IndexEntry(member: entry.member, score: $0) }
-      return work.examine([original ?? entry], of: work.user, withDetails: work.adoption != nil) {
+      return work.examine([original ?? entry], of: work.user) {
         $0.kill($1, original == nil ? index : attached)
       }
     }
@@ -92,7 +76,6 @@ struct SessionKill: Procedure {
 
   private mutating func kill(_ found: [EntryStatus], _ index: [UInt8]) -> SessionStep {
     if let successor = found.first?.successor { return follow(successor) }
-    if found.contains(where: belongsToAnotherApp) { return finish() }
     let live = found.filter(\.isLive).map(\.entry)
     isFound = !live.isEmpty
     let revocation = Revocation(user: user, index: index, reason: .killed, nonce: nonce)
@@ -120,9 +103,7 @@ struct SessionKill: Procedure {
     guard hops < SessionTarget.hopsMax else { return .reply(.error(SessionTarget.tooManyHops)) }
     hops += 1
     isFound = false
-    return examine([entry], of: user, withDetails: adoption != nil) {
-      $0.kill($1, $0.keys.index(ofUser: $0.user))
-    }
+    return examine([entry], of: user) { $0.kill($1, $0.keys.index(ofUser: $0.user)) }
   }
 
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
@@ -131,21 +112,14 @@ struct SessionKill: Procedure {
 
   private mutating func finish() -> SessionStep {
     guard !isFound else { return confirmRevocation { $0.answer(isConfirmed: $1) } }
-    if let other = counterpart.take() {
-      adoption = other.adoption
-      user = other.stored
-      return begin()
-    }
     return checkEviction { work, hasEvicted in
       work.confirmRevocation { $0.answer(isConfirmed: $1 && !hasEvicted) }
     }
   }
 
   private mutating func answer(isConfirmed: Bool) -> SessionStep {
-    if let revocation = flow.revoked.revocations(context).first {
-      logouts = adoption.map { revocation.includingCopies(in: $0.namespace) } ?? [revocation]
-      if !isConfirmed { pendingRevocations = logouts }
-    }
+    logouts = flow.revoked.revocations(context)
+    if !isConfirmed { pendingRevocations = logouts }
     let count = Int64(flow.revoked.all.count)
     return .reply(Confirmation.reply(count: count, isConfirmed: isConfirmed))
   }

@@ -24,10 +24,8 @@ extension SessionContext {
         except = SessionID(try reader.value(of: option)).map { target($0, reader) }
       }
     }
-    let former = reader.request.namespace.isNamed ? reader.request.counterpart(ofUser: user) : nil
     return UserLogout(
-      self, user: user, formerUser: former, nonce: nonce(&random), except: except, spared: spared,
-      skipsWait: skipsWait && former == nil)
+      self, user: user, nonce: nonce(&random), except: except, spared: spared, skipsWait: skipsWait)
   }
 }
 
@@ -39,10 +37,7 @@ struct UserLogout: Procedure {
   private static let countedMax: Int64 = 10_000
 
   var flow: Flow<Self>
-  let user: [UInt8]
-  /// During adoption, the same user in the unnamed namespace, whose earlier sessions and keys are
-  /// revoked too.
-  private let formerUser: SessionRequest.Counterpart?
+  private let user: [UInt8]
   private let nonce: [UInt8]
   private var except: SessionTarget?
   /// The index entry of the attached key to keep.
@@ -59,19 +54,16 @@ struct UserLogout: Procedure {
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
-    _ context: SessionContext, user: [UInt8], formerUser: SessionRequest.Counterpart?,
-    nonce: [UInt8], except: SessionTarget?, spared: [UInt8], skipsWait: Bool
+    _ context: SessionContext, user: [UInt8], nonce: [UInt8], except: SessionTarget?,
+    spared: [UInt8], skipsWait: Bool
   ) {
     flow = Flow(context)
     self.user = user
-    self.formerUser = formerUser
     self.nonce = nonce
     self.except = except
     self.spared = spared
     self.skipsWait = skipsWait
   }
-
-  var sparedSession: SessionTarget? { except }
 
   var remainder: (any SessionWork)? {
     left > 0 ? IndexCleanup(flow: Flow(context), user: user) : nil
@@ -102,8 +94,6 @@ struct UserLogout: Procedure {
     if answer.word == .ok, let coming = answer.bytes(0), let epoch = epochs.ofUser {
       return afterReplication { $0.changeEpoch(to: coming, from: epoch) }
     }
-    // A failover may have lost the session's adoption, so the marker must still spare it.
-    if answer.word == .none, formerUser != nil { return changeEpoch(to: nonce) }
     if answer.word != .moved || except?.follow(answer) != true { except = nil }
     return begin()
   }
@@ -148,7 +138,6 @@ struct UserLogout: Procedure {
       [
         epoch, expected, context.tombstone, except?.member ?? [],
         context.events.user(user, sparing: except?.member ?? spared),
-        UserScript.marker(sparing: except?.stored ?? []),
       ], effect)
   }
 
@@ -183,25 +172,14 @@ struct UserLogout: Procedure {
       // Only sessions of the former epoch count.
       work.flow.epochs.ofUser = former
       let hasKeys = replies.dropLast().suffix(checks.count).contains { $0 != .integer(0) }
-      let isComplete = checksEvictionsEarly && !hasKeys && work.left == 0 && work.formerUser == nil
+      let isComplete = checksEvictionsEarly && !hasKeys && work.left == 0
       return work.end(page.filter { $0.member != work.spared }, revocation) { work, _ in
         // The check for evictions must follow the last read of an index.
         if isComplete { return work.finish(hasEvicted: Self.hasEvicted(replies.last)) }
         return work.countLeft { work in
-          work.detach(work.user, sparing: work.spared) { work in
-            work.logOutFormerUser { $0.detachFromIndex(after: page) }
-          }
+          work.detach(work.user, sparing: work.spared) { $0.detachFromIndex(after: page) }
         }
       }
-    }
-  }
-
-  private mutating func logOutFormerUser(then next: @escaping Next) -> SessionStep {
-    guard let former = formerUser?.stored, let rule = formerUser?.adoption else {
-      return next(&self)
-    }
-    return revokeUnadopted(of: former, rule, sparing: except?.stored, nonce: nonce) { work in
-      work.detach(former, sparing: work.spared, before: rule.cutoffMilliseconds, then: next)
     }
   }
 
@@ -266,16 +244,7 @@ struct UserLogout: Procedure {
   var logouts: [PendingRevocation] {
     guard var logout = revocation else { return [] }
     logout.members = flow.revoked.all
-    guard let formerUser else { return [logout] }
-    // Split the revocation by namespace, because a retry revokes only the sessions of its own user.
-    func isUnnamed(_ member: [UInt8]) -> Bool {
-      IndexMember.isSession(member) && !Namespace(ofSession: member).isNamed
-    }
-    var unadopted = PendingRevocation(
-      members: logout.members.filter(isUnnamed), hasPlainIDs: logout.hasPlainIDs)
-    unadopted.user = formerUser.stored
-    logout.members.removeAll(where: isUnnamed)
-    return unadopted.isRetryable ? [logout, unadopted] : [logout]
+    return [logout]
   }
 
   private mutating func markPending() {

@@ -51,7 +51,7 @@ extension SessionContext {
       loginNonce: isLogin ? given?.fingerprint ?? nonce(&random) : nil)
     return SessionRegenerate(
       target, self, new: new, request, given: given,
-      version: condition.requiredVersion(of: target, self, reader))
+      version: condition.requiredVersion(of: target, self))
   }
 }
 

@@ -36,7 +36,7 @@ extension SessionContext {
       : SessionSet.nonce(&random)
     var write = SessionSet(
       target, self, nonce: nonce, stored,
-      version: condition.requiredVersion(of: target, self, reader), token: condition.token,
+      version: condition.requiredVersion(of: target, self), token: condition.token,
       slides: !keepsTTL,
       merge: base.map { SessionMerge(base: $0, data: data, stored: stored) })
     if unlocks {

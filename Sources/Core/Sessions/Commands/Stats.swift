@@ -4,14 +4,13 @@ import RESP
 extension SessionContext {
   func statistics(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let namespace = reader.request.namespace
-    switch reader.keyword(["LOGINS", "FAILURES", "ACTIVE", "DURATION", "USER", "APPS"]) {
+    switch reader.keyword(["LOGINS", "FAILURES", "ACTIVE", "DURATION", "USER"]) {
     case "LOGINS": return try logins(&reader)
     case "FAILURES": return try failures(&reader)
     case "ACTIVE":
       let coversAll = reader.keyword(["ALL"]) != nil
       if coversAll { try reader.requireAllNamespaces("ALL") }
       return ActiveCount(flow: Flow(self), namespace: coversAll ? nil : namespace)
-    case "APPS": return AppLabels(flow: Flow(self), namespace: namespace)
     case "DURATION":
       return SessionDurations(
         self, in: namespace,
@@ -22,7 +21,7 @@ extension SessionContext {
       return UserCount(self, user: try reader.user(configuration))
     default:
       throw reader.failure(
-        "expected LOGINS from to, FAILURES day, ACTIVE, DURATION, APPS, or USER uid")
+        "expected LOGINS from to, FAILURES day, ACTIVE, DURATION, or USER uid")
     }
   }
 

@@ -11,12 +11,8 @@ struct WriteCondition {
 
   var isEmpty: Bool { version == nil && token.isEmpty }
 
-  func requiredVersion(
-    of target: SessionTarget, _ context: SessionContext, _ reader: ArgumentReader
-  ) -> RequiredVersion? {
-    guard let version else { return nil }
-    return RequiredVersion(
-      version, of: target, context, mayBeAdopted: reader.request.adoption != nil)
+  func requiredVersion(of target: SessionTarget, _ context: SessionContext) -> RequiredVersion? {
+    version.map { RequiredVersion($0, of: target, context) }
   }
 
   /// Reads an option's value. Returns false if it is not one of these options.

@@ -6,8 +6,7 @@ package struct LockWithRead {
   package let lock: [[UInt8]]
   package let read: [[UInt8]]
   /// Whether the read may run before the lock is granted. A wait for the lock would outdate the
-  /// read, and the read ignores an app's switch to a namespace. A session that needs adoption is
-  /// merely not found.
+  /// read.
   package let mayOverlap: Bool
 
   /// Returns nil if the command lacks that option.
@@ -25,7 +24,7 @@ package struct LockWithRead {
     let waits = names.contains {
       $0 < end && ArgumentReader.word(words[$0]) == "WAIT" && all[$0 + 1] != bytes("0")
     }
-    mayOverlap = !waits && request.afterSwitch == nil
+    mayOverlap = !waits
   }
 
   /// Adds a hint to the read's error about an unknown option, which is often one of the lock's.

@@ -41,11 +41,8 @@ package struct Namespace: Sendable, Hashable {
 
   /// The form of an id in Redis. The name comes last, because caches index by the first bytes.
   package func stored(_ id: SessionID, as storage: SessionConfiguration.IDStorage) -> [UInt8] {
-    isNamed ? stored(unnamed: id.stored(as: storage)) : id.stored(as: storage)
+    isNamed ? id.stored(as: storage) + [Self.idSeparator] + name : id.stored(as: storage)
   }
-
-  /// The stored id of an unnamed session once this namespace has adopted it.
-  func stored(unnamed: [UInt8]) -> [UInt8] { unnamed + [Self.idSeparator] + name }
 
   // MARK: Users
 
@@ -54,16 +51,8 @@ package struct Namespace: Sendable, Hashable {
   /// The form of a user ID in Redis. An unnamed user who looks like a named one is escaped, because
   /// visitors often choose their own IDs.
   package func stored(user: [UInt8]) -> [UInt8] {
-    isNamed || user.starts(with: Self.userMark) ? Self.join(name, user: user) : user
-  }
-
-  static func join(_ name: [UInt8], user: [UInt8]) -> [UInt8] {
-    userMark + name + [UInt8(ascii: ":")] + user
-  }
-
-  /// The stored ID of an unnamed user once this namespace has adopted the user's sessions.
-  func stored(unnamedUser: [UInt8]) -> [UInt8] {
-    stored(user: Self.unnamed.user(stored: unnamedUser))
+    guard isNamed || user.starts(with: Self.userMark) else { return user }
+    return Self.userMark + name + [UInt8(ascii: ":")] + user
   }
 
   /// Reverses ``stored(user:)`` for a session of this namespace. Earlier releases escape nothing,

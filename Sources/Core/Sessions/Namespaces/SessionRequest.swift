@@ -6,75 +6,43 @@ import RESP
 /// Like its arguments, it must not outlive the request's bytes.
 package struct SessionRequest {
   private static var wrapperName: StaticString { "SESSION.IN" }
-  package static let wrapperUsage =
-    "SESSION.IN namespace[@time[,label...]] SESSION.COMMAND [argument ...]"
-  package static let invalidSelector =
-    "ERR SESSION.IN: the namespace must be \(Namespace.nameRule), optionally followed by @ and a "
-    + "Unix time in seconds, and then by the app's labels, each after a comma"
+  /// Precedes the time in the `name@time` of the removed driver setting `namespace_since`.
+  private static var timeMark: UInt8 { UInt8(ascii: "@") }
+  package static let wrapperUsage = "SESSION.IN namespace SESSION.COMMAND [argument ...]"
   static let wrapperHelp =
-    "\(wrapperUsage)\n    Runs a session command in an app's own namespace. With a Unix time in "
-    + "seconds, the namespace applies from then on, and for 30 days adopts the unnamed sessions "
-    + "that were created before. With labels, it leaves out those that have another label.\n"
+    "\(wrapperUsage)\n    Runs a session command in an app's own namespace.\n"
 
   /// The command without the wrapper.
   package let arguments: RequestArguments
-  private var selector: NamespaceSelector?
-  private var unixSeconds: Int64 = 0
+  package let namespace: Namespace
 
-  /// Returns nil if the selector is invalid.
-  ///
-  /// - Parameter unixSeconds: The time. The default suits a command from ``resolvedArguments``.
+  /// Returns nil if the namespace is invalid. ``refusal(of:)`` then gives the error.
   @inline(__always)
-  package init?(_ request: RequestArguments, unixSeconds: @autoclosure () -> Int64 = .max) {
-    guard let (text, command) = Self.unwrap(request) else {
-      arguments = request
+  package init?(_ request: RequestArguments) {
+    guard let (name, command) = Self.unwrap(request) else {
+      (arguments, namespace) = (request, .unnamed)
       return
     }
-    guard let selector = NamespaceSelector(text) else { return nil }
-    arguments = command
-    self.selector = selector
-    self.unixSeconds = unixSeconds()
+    guard let named = Namespace(name) else { return nil }
+    (arguments, namespace) = (command, named)
   }
 
-  var isWrapped: Bool { selector != nil }
-  package var namespace: Namespace { selector?.current(atUnixSeconds: unixSeconds) ?? .unnamed }
-
-  var adoption: AdoptionRule? { selector?.adoption(atUnixSeconds: unixSeconds) }
-
-  var isSwitchImminent: Bool { selector?.isSwitchImminent(atUnixSeconds: unixSeconds) ?? false }
-
-  /// The same request as it will run after the switch. Nil if no switch lies ahead.
-  var afterSwitch: SessionRequest? {
-    guard let time = selector?.switchSeconds, unixSeconds < time else { return nil }
-    var request = self
-    request.unixSeconds = time
-    return request
-  }
-
-  /// The same user on the other side of the switch.
-  struct Counterpart {
-    let stored: [UInt8]
-    /// Which of this user's sessions and keys are the app's own. Nil for a named user.
-    let adoption: AdoptionRule?
-  }
-
-  /// Returns nil unless the user's sessions can be on both sides of the switch.
-  func counterpart(ofUser stored: [UInt8]) -> Counterpart? {
-    let other: Namespace? =
-      adoption != nil ? .unnamed : isSwitchImminent ? selector?.namespace : nil
-    return other.map {
-      Counterpart(
-        stored: $0.stored(user: namespace.user(stored: stored)), adoption: adoption)
+  /// The error for a request whose namespace is invalid.
+  package static func refusal(of request: RequestArguments) -> String {
+    guard unwrap(request)?.name.contains(timeMark) == true else {
+      return "ERR SESSION.IN: the namespace must be \(Namespace.nameRule)"
     }
+    return "ERR SESSION.IN: namespace@time is no longer supported; finish the switch to the name "
+      + "on Holdfast 1.3, then keep the name and remove the driver's namespace_since"
   }
 
   package static func isWrapper(_ name: UnsafeRawBufferPointer) -> Bool {
     wrapperName.withUTF8Buffer { name.isKeyword(UnsafeRawBufferPointer($0)) }
   }
 
-  /// Returns nil unless the request is `SESSION.IN` with a selector and a command.
+  /// Returns nil unless the request is `SESSION.IN` with a name and a command.
   package static func unwrap(_ request: RequestArguments)
-    -> (selector: UnsafeRawBufferPointer, command: RequestArguments)?
+    -> (name: UnsafeRawBufferPointer, command: RequestArguments)?
   {
     request.count > 2 && isWrapper(request[0]) ? (request[1], request.dropFirst(2)) : nil
   }
@@ -83,30 +51,16 @@ package struct SessionRequest {
     namespace.isNamed ? [bytes(wrapperName.description), namespace.name] + command : command
   }
 
-  /// A copy of the request whose namespace no longer depends on the time.
-  package var resolvedArguments: [[UInt8]] { Self.wrap(arguments.copied, in: namespace) }
+  /// A copy of the whole request.
+  package var copied: [[UInt8]] { Self.wrap(arguments.copied, in: namespace) }
 
-  /// A stored user ID with the whole selector in place of the name, for a command that runs later.
-  package func qualified(user: [UInt8]) -> [UInt8] {
-    guard let selector else { return Namespace.unnamed.stored(user: user) }
-    // A colon in a label would end the namespace's name, so it is stored as a space, which no
-    // selector contains.
-    return Namespace.join(Self.replacing(":", with: " ", in: selector.text), user: user)
-  }
-
-  private static func replacing(_ old: Unicode.Scalar, with new: Unicode.Scalar, in text: [UInt8])
-    -> [UInt8]
-  {
-    text.map { $0 == UInt8(ascii: old) ? UInt8(ascii: new) : $0 }
-  }
-
-  /// Rebuilds a request whose first argument is a user, from the result of ``qualified(user:)``.
+  /// Rebuilds a request whose first argument is a user, from that user's stored ID.
   package static func rebuild(
-    _ kind: SessionCommand.Kind, qualifiedUser: [UInt8], _ rest: [[UInt8]]
+    _ kind: SessionCommand.Kind, storedUser: [UInt8], _ rest: [[UInt8]]
   ) -> [[UInt8]] {
-    let (selector, user) = Namespace.split(user: qualifiedUser)
-    var words = wrap([bytes(SessionCommand.of(kind).name), user] + rest, in: selector)
-    if selector.isNamed { words[1] = replacing(" ", with: ":", in: words[1]) }
-    return words
+    let (saved, user) = Namespace.split(user: storedUser)
+    // In a state file of 1.3, the name may be followed by a time and labels.
+    let namespace = Namespace(saved.name.prefix { $0 != timeMark }) ?? .unnamed
+    return wrap([bytes(SessionCommand.of(kind).name), user] + rest, in: namespace)
   }
 }

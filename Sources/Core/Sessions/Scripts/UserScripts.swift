@@ -124,25 +124,14 @@ enum UserScript {
     return {'OK', {}, cursor}
     """)
 
-  /// The value of a logout marker: the handle of a session that can still be adopted, or `1`.
-  static func marker(sparing stored: [UInt8]) -> [UInt8] {
-    guard Namespace(ofSession: stored).isNamed else { return bytes(1) }
-    return bytes(IndexMember.handle(of: IndexMember.session(stored)))
-  }
-
-  /// Writes the logout marker, which imports and adoptions check. It spares a session only if every
-  /// logout has spared it.
-  private static func setMarker(_ value: String) -> String {
-    """
-    local agreed = (redis.pcall('GET', marker) or \(value)) == \(value) and \(value)
-    call('SET', marker, agreed or '1', 'PX', '\(SessionKeys.markerMilliseconds)')
-    """
-  }
+  /// Writes the logout marker, which the option `IFNOTREVOKED` checks.
+  private static let setMarker =
+    "call('SET', marker, '1', 'PX', '\(SessionKeys.markerMilliseconds)')"
 
   /// Replaces a user's epoch, which also revokes sessions that the index lacks. `KEYS`: the index,
   /// the epoch, the result for a retry, the logout marker. `ARGV`: the new epoch, the expected one
-  /// or an empty string, the result's TTL, an entry that does not count, the event and the
-  /// marker's value. Returns both epochs, the first entries, and the number of entries.
+  /// or an empty string, the result's TTL, an entry that does not count and the event.
+  /// Returns both epochs, the first entries, and the number of entries.
   static let logoutAll = Script(
     movable: "logoutall",
     """
@@ -158,7 +147,7 @@ enum UserScript {
     call('DEL', once)
     -- Without an epoch no session of this user is accepted anyway.
     if former ~= '' then call('SET', epoch, ARGV[1], 'KEEPTTL') end
-    \(setMarker("ARGV[6]"))
+    \(setMarker)
     call('SET', once, cmsgpack.pack(result), 'PX', ARGV[3])
     \(Fragment.announce("ARGV[5]"))
     return result
@@ -176,7 +165,7 @@ enum UserScript {
     -- First what a Redis allows whose memory is full: behind it, everything is.
     call('DEL', once)
     call('SET', epoch, ARGV[1], 'PX', \(SessionKeys.lifetimeMillisecondsMax))
-    \(setMarker("'1'"))
+    \(setMarker)
     call('SET', once, former, 'PX', ARGV[2])
     \(Fragment.announce("ARGV[3]"))
     return {'OK', former}
@@ -185,18 +174,17 @@ enum UserScript {
   /// Writes the marker `KEYS[2]` of a pending logout, which a failover may have lost. `ARGV[1]` is
   /// the new epoch if the master may never have had the former one, `ARGV[3]`. If the marker was
   /// lost, it replaces any other epoch in `KEYS[1]`, to revoke the sessions that were imported in
-  /// the meantime, and the event `ARGV[2]` is published. `ARGV[4]` is the marker's value.
+  /// the meantime, and the event `ARGV[2]` is published.
   static let markAgain = Script(
     movable: "markagain",
     """
     local call, epoch, marker = redis.call, unpack(KEYS)
     \(Fragment.allowingSet("marker"))
-    local value = redis.pcall('GET', marker)
-    if value ~= '1' and value ~= ARGV[4] and ARGV[1] ~= '' and call('GET', epoch) ~= ARGV[3] then
+    if call('EXISTS', marker) == 0 and ARGV[1] ~= '' and call('GET', epoch) ~= ARGV[3] then
       call('SET', epoch, ARGV[1], 'XX', 'KEEPTTL')
       \(Fragment.announce("ARGV[2]"))
     end
-    \(setMarker("ARGV[4]"))
+    \(setMarker)
     return {'OK'}
     """)
 

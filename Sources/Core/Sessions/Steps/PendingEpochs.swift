@@ -29,13 +29,8 @@ package struct PendingEpochs: Sendable {
   }
 
   /// Whether a logout of this user is pending, or one of all users if `user` is empty.
-  ///
-  /// - Parameter session: A stored id. Logouts that spare it are ignored.
-  func hasLogout(of user: [UInt8], revoking session: [UInt8]? = nil) -> Bool {
-    func applies(_ logout: PendingRevocation.Epoch) -> Bool {
-      logout.user == user && logout.spared != session
-    }
-    return changes.values.contains(where: applies) || withoutEpoch.contains(where: applies)
+  func hasLogout(of user: [UInt8]) -> Bool {
+    changes.values.contains { $0.user == user } || withoutEpoch.contains { $0.user == user }
   }
 
   /// Returns the pending logout that Redis lacks if it has these epochs.
@@ -104,10 +99,7 @@ extension Procedure {
       [
         user.isEmpty ? keys.globalEpoch : keys.epoch(ofUser: user), keys.logoutMarker(ofUser: user),
       ],
-      [
-        user.isEmpty ? [] : logout.current, event(for: logout), logout.former,
-        UserScript.marker(sparing: logout.spared),
-      ])
+      [user.isEmpty ? [] : logout.current, event(for: logout), logout.former])
     return run(call) { work, _ in next(&work) }
   }
 

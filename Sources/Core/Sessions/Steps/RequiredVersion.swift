@@ -13,14 +13,9 @@ struct RequiredVersion: Sendable {
   private var reads: [VersionReads.Read] = []
 
   /// A version that the client has passed.
-  init(
-    _ number: Int64, of target: SessionTarget, _ context: SessionContext, mayBeAdopted: Bool
-  ) {
+  init(_ number: Int64, of target: SessionTarget, _ context: SessionContext) {
     (self.number, history) = (number, context.reads)
     addRead(of: target.stored)
-    if mayBeAdopted, history != nil {
-      addRead(of: target.id.stored(as: context.configuration.idStorage))
-    }
   }
 
   /// A version that the command has read itself.

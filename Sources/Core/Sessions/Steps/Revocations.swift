@@ -70,6 +70,17 @@ extension Procedure {
   }
 }
 
+extension SessionContext {
+  /// Keeps a named app from adopting revoked sessions from its previous store again. A failover
+  /// that has lost a revocation may also have lost the adoption before it.
+  func blockingAdoption(of entries: [IndexEntry]) -> [RedisCall] {
+    entries.compactMap(\.stored).filter { Namespace(ofSession: $0).isNamed }.map {
+      RedisCall(
+        KeyScript.mark, [keys.adoptionMarker($0)], [[], bytes(SessionKeys.markerMilliseconds)])
+    }
+  }
+}
+
 /// Repeats a revocation on a master that may lack it. See ``SessionOperation/retry(_:_:)``.
 struct RevocationRetry: Procedure {
   var flow: Flow<Self>
@@ -92,52 +103,10 @@ struct RevocationRetry: Procedure {
       return revokeMembers(from: 0)
     }
     return requireEpoch(notIn: earlierEpochs, at: keys.epoch(ofUser: epoch.user)) { work in
-      work.checkLoss(of: epoch)
-    }
-  }
-
-  /// Finds out whether the master has lost the logout, if sessions may have been adopted since.
-  private mutating func checkLoss(of logout: PendingRevocation.Epoch) -> SessionStep {
-    let adopter = revocation.adoptingUser
-    guard !adopter.isEmpty || Namespace(ofSession: logout.spared).isNamed else {
-      return apply(logout) { $0.revokeMembers(from: 0) }
-    }
-    let marker = RedisCall.command("EXISTS", [keys.logoutMarker(ofUser: logout.user)])
-    let result = RedisCall.command(
-      "EXISTS", [keys.once(logout.current, beside: keys.index(ofUser: logout.user))])
-    return readEpochs(of: logout.user, along: [marker, result]) { work, found in
-      let (stored, hasMarker) = (work.flow.epochs.ofUser ?? [], found.first == .integer(1))
-      if hasMarker, logout.former.isEmpty || stored != logout.former {
-        // A later logout leaves the same marker, but does not revoke the adopted copies.
-        let hasSurvived =
-          logout.former.isEmpty || stored == logout.current || found.last == .integer(1)
-        return hasSurvived
-          ? work.apply(logout) { $0.revokeMembers(from: 0) } : work.applyLost(logout)
+      work.restoreMarker(of: epoch) { work in
+        guard !epoch.former.isEmpty else { return work.revokeMembers(from: 0) }
+        return work.repeatLogout(epoch) { $0.revokeMembers(from: 0) }
       }
-      guard !hasMarker, !logout.spared.isEmpty else { return work.applyLost(logout) }
-      // Restoring the marker replaces any epoch, also that of the spared session's new adoption.
-      let keeping = work.context.keeping(
-        logout.spared, of: logout.user, Epochs(ofUser: stored), for: logout.current, insists: true)
-      return work.run(keeping) { $1.word == .wait ? .contended : $0.applyLost(logout) }
-    }
-  }
-
-  /// Revokes adopted copies first, because a later retry cannot tell that the logout was lost. The
-  /// second pass covers concurrent adoptions.
-  private mutating func applyLost(_ logout: PendingRevocation.Epoch) -> SessionStep {
-    let adopter = revocation.adoptingUser
-    return logOutCopies(of: logout, adoptedBy: adopter) { work in
-      work.apply(logout) { work in
-        work.logOutCopies(of: logout, adoptedBy: adopter) { $0.revokeMembers(from: 0) }
-      }
-    }
-  }
-
-  private mutating func apply(_ logout: PendingRevocation.Epoch, then next: @escaping Next)
-    -> SessionStep
-  {
-    restoreMarker(of: logout) { work in
-      logout.former.isEmpty ? next(&work) : work.repeatLogout(logout, then: next)
     }
   }
 

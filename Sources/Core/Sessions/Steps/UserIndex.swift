@@ -53,7 +53,6 @@ struct EntryStatus: Sendable {
   }
   var createdMilliseconds: Int64 { details.first?.clampedInteger ?? 0 }
   var seenMilliseconds: Int64 { details.dropFirst().first?.clampedInteger ?? 0 }
-  var meta: [UInt8]? { details.dropFirst(4).first?.bulk }
 
   init(_ entry: IndexEntry, _ reply: RESPValue) {
     self.entry = entry
@@ -345,11 +344,8 @@ extension Procedure {
   }
 
   /// Deletes a user's attached keys, except `spared`. Epochs do not apply to them.
-  ///
-  /// - Parameter end: Keys that were attached from this time on are kept.
   mutating func detach(
-    _ user: [UInt8], sparing spared: [UInt8] = [], before end: Int64? = nil,
-    from bound: [UInt8] = bytes("-inf"),
+    _ user: [UInt8], sparing spared: [UInt8] = [], from bound: [UInt8] = bytes("-inf"),
     pages: Int = 0, then next: @escaping Next
   ) -> SessionStep {
     let index = keys.attached(toUser: user)
@@ -358,11 +354,10 @@ extension Procedure {
       let proceed: Next = { work in
         guard let nextBound, pages < Self.pagesMax else { return next(&work) }
         return work.detach(
-          user, sparing: spared, before: end, from: nextBound, pages: pages + 1, then: next)
+          user, sparing: spared, from: nextBound, pages: pages + 1, then: next)
       }
       let entries = IndexEntry.all(in: answer[0]).filter {
         $0.attached != nil && $0.member != spared
-          && $0.attachedMilliseconds < end ?? .max
       }
       guard !entries.isEmpty else { return proceed(&work) }
       let revocation = Revocation(user: user, index: index, reason: .logout, nonce: bytes(0))

@@ -77,7 +77,7 @@ package struct SessionKeys: Sendable, Equatable {
     guard user.isEmpty else { return key("user:{", user, "}:revoked") }
     return key("sessions:{", Self.hashTag(of: globalEpoch), "}:revoked")
   }
-  /// Exists for 30 days after `SESSION.CREATE IFNOTREVOKED` or a namespace has adopted this id.
+  /// Exists for 30 days after `SESSION.CREATE IFNOTREVOKED` has adopted this id.
   func adoptionMarker(_ stored: [UInt8]) -> [UInt8] {
     let handle = IndexMember.handle(of: IndexMember.session(stored))
     return once(bytes("adopted:\(handle)"), beside: session(stored))

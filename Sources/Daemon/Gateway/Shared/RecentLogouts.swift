@@ -95,8 +95,6 @@ final class RecentLogouts: Sendable {
     // A framework may reuse the name of an attached key. A handle matches only in the user's index.
     logout.handlesAlone = revocation.members.lazy.filter { !IndexMember.isSession($0) }
       .prefix(Self.membersMax).map { IndexMember.handle(of: $0) }
-    // A late retry could not tell adopted copies from the named user's later logins.
-    logout.adoptingUser = []
     guard logout.isRetryable else { return }
     let entry = Entry(logout: logout, time: Self.now, isExplicit: isExplicit)
     let (wasDirty, isFirstUnsaved): (Bool, Bool) = state.withLockedValue { state in

@@ -6,8 +6,8 @@ import Sessions
 ///
 /// Each line starts with a user's epoch change (three or four hex fields) or `-`. The revoked
 /// entries follow, each either in hex or as `h` plus a handle. A line with handles but no epoch may
-/// identify their user as `h`, 24 zeros and the name in hex. After an epoch change, that token is
-/// the adopting user. Releases that do not recognize it keep it as an unused handle.
+/// identify their user as `h`, 24 zeros and the name in hex. After an epoch change, 1.3 may have
+/// written that token with the user's future name, which is ignored.
 ///
 /// A postponed command is a line `kill:USER:HANDLE` or `logoutall:USER`, with hex fields. Earlier
 /// releases skip it as malformed.
@@ -98,9 +98,6 @@ struct RevocationFile: Sendable {
         line.append(colon)
       }
       line.removeLast()
-      if !revocation.adoptingUser.isEmpty {
-        line += [space] + userMark + hex(revocation.adoptingUser)
-      }
     } else {
       line.append(nothing)
       if !revocation.user.isEmpty, !revocation.handlesAlone.isEmpty {
@@ -161,11 +158,7 @@ struct RevocationFile: Sendable {
     for word in words.dropFirst() {
       if word.count > userMark.count, word.starts(with: userMark) {
         guard let user = bytes(word.dropFirst(userMark.count)) else { return nil }
-        if revocation.epoch == nil {
-          revocation.user = user
-        } else {
-          revocation.adoptingUser = user
-        }
+        if revocation.epoch == nil { revocation.user = user }
       } else if word.first == handleMark {
         guard bytes(word.dropFirst()) != nil else { return nil }
         revocation.handlesAlone.append(String(decoding: word.dropFirst(), as: UTF8.self))

@@ -43,7 +43,6 @@ extension Console {
       .init($0.number, reason: $0.reason)
     }
     let sessions = facts.outage == nil ? await sessionStatistics("ACTIVE", "ALL") : [:]
-    if !sessions.isEmpty { facts.unnamedApps = await sessionStatistics("APPS").keys.sorted() }
     facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
     facts.keyLayout = sessions["layout"]?.text
     if facts.cluster != nil, facts.outage == nil {

@@ -5,10 +5,7 @@ import Wording
 
 extension Sessions {
   struct NamespaceOption: ParsableArguments {
-    @Option(
-      help: ArgumentHelp(
-        "The app's session namespace. Use NAME@UNIXTIME while the app has namespace_since.",
-        valueName: "name"))
+    @Option(help: ArgumentHelp("The app's session namespace.", valueName: "name"))
     var namespace: String?
 
     func wrap(_ command: [String]) -> [String] {
@@ -19,19 +16,12 @@ extension Sessions {
     /// of all apps, or a mistyped name for an empty namespace.
     func warnAboutOthers(_ common: Common, foundNothing: Bool = false) {
       guard namespace == nil || foundNothing else { return }
-      // An older daemon rejects this, and has no namespaces.
       let reply = try? common.ask(["SESSION.STATS", "ACTIVE", "ALL"], timeoutSeconds: 2)
       let names = reply.flatMap { Fields($0)["namespaces"].dictionary?.keys.sorted() } ?? []
       guard namespace != nil || !names.isEmpty else { return }
       let inUse = names.isEmpty ? "none" : clean(names.joined(separator: ", "))
-      warn("\(limitation) Namespaces in use: \(inUse).")
-    }
-
-    private var limitation: String {
-      guard let namespace else { return "Without --namespace, this covers only unnamed sessions." }
-      return namespace.contains("@")
-        ? "Sessions that await adoption are not shown, but a logout applies to them."
-        : "If the app has namespace_since, add that Unix time: --namespace NAME@TIME."
+      let scope = namespace == nil ? "Without --namespace, this covers only unnamed sessions. " : ""
+      warn("\(scope)Namespaces in use: \(inUse).")
     }
   }
 }
