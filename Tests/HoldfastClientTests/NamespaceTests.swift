@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import Synchronization
 import TestSupport
 import Testing
 
@@ -26,10 +25,10 @@ import Testing
     }
   }
 
-  @Test(arguments: ["a b", "-", "shop@1", "ü"])
-  func rejectsAnInvalidNameOrATimeWithoutOne(_ name: String) {
+  @Test(arguments: ["a b", "-a", "shop@1", "ü"])
+  func rejectsAnInvalidName(_ name: String) {
     var configuration = HoldfastClient.Configuration()
-    (configuration.namespace, configuration.namespaceSince) = (name, 1)
+    configuration.namespace = name
     #expect(throws: WebSessionError.invalidNamespace) {
       try WebSessionManager(url: "memory://", configuration: configuration)
     }
@@ -53,18 +52,16 @@ import Testing
     var configuration = HoldfastClient.Configuration()
     configuration.namespace = "-"
     try configuration.validateNamespace()
-    #expect(configuration.inNamespace([Array("SESSION.GET".utf8)]) { [] } == nil)
+    let command = [Array("SESSION.GET".utf8)]
+    #expect(configuration.inNamespace(command) == command)
   }
 
-  @Test func anAdoptingClientSendsItsManagersLabel() throws {
-    var configuration = HoldfastClient.Configuration()
-    (configuration.namespace, configuration.namespaceSince) = ("shop", 1)
-    let client = HoldfastClient(configuration)
-    let label = try WebSessionManager(store: client).label
-    let words = configuration.inNamespace([Array("SESSION.GET".utf8)]) {
-      client.labels.withLock { $0 }
-    }
-    #expect(words?[1] == Array("shop@1,\(label)".utf8))
+  @Test(arguments: [false, true])
+  func aLoginRecordsWhetherTheAppHasRememberMeCookies(hasCookies: Bool) throws {
+    var settings = WebSessionSettings()
+    if hasCookies { settings.rememberMeCookies = [settings.cookie] }
+    let options = try settings.options(user: "ann", address: nil, userAgent: nil, lifetime: nil)
+    #expect(options.meta == (hasCookies ? #"{"remember_me":true}"# : "{}"))
   }
 
   @Test func warnsOnceAboutADatabaseNumber() throws {

@@ -7,7 +7,7 @@ extension HoldfastClient.Configuration {
   /// The argument of `SESSION.IN`, or `nil` for the unnamed namespace.
   var namespaceSelector: String? {
     guard let namespace, !namespace.isEmpty, namespace != Self.unnamed else { return nil }
-    return namespace + (namespaceSince.map { "@\($0)" } ?? "")
+    return namespace
   }
 
   /// Checks the namespace of a web app, which would otherwise accept other apps' logins.
@@ -19,17 +19,14 @@ extension HoldfastClient.Configuration {
       return index < 64 && letter.isASCII
         && (letter.isLetter || letter.isNumber || index > 0 && "._-".contains(letter))
     }
-    guard isValid, namespaceSince.map({ !name.isEmpty && 0..<10_000_000_000 ~= $0 }) ?? true else {
-      throw WebSessionError.invalidNamespace
-    }
+    guard isValid else { throw WebSessionError.invalidNamespace }
   }
 
-  /// Puts a session command into the namespace. Returns `nil` if the command needs no change.
-  func inNamespace(_ words: [[UInt8]], labels: () -> Set<String>) -> [[UInt8]]? {
-    guard var selector = namespaceSelector, let first = words.first else { return nil }
+  /// Puts a session command into the namespace, and leaves any other command unchanged.
+  func inNamespace(_ words: [[UInt8]]) -> [[UInt8]] {
+    guard let selector = namespaceSelector, let first = words.first else { return words }
     let name = String(decoding: first, as: UTF8.self).uppercased()
-    guard name.hasPrefix("SESSION."), name != "SESSION.IN" else { return nil }
-    if namespaceSince != nil { selector += labels().sorted().map { ",\($0)" }.joined() }
+    guard name.hasPrefix("SESSION."), name != "SESSION.IN" else { return words }
     return [Array("SESSION.IN".utf8), Array(selector.utf8)] + words
   }
 }

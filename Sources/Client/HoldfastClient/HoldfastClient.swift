@@ -2,7 +2,6 @@
 import NIOCore
 import NIOPosix
 import RESP
-import Synchronization
 
 /// A client for the session commands of a Holdfast daemon.
 ///
@@ -30,11 +29,6 @@ public final class HoldfastClient: SessionStore, RevocationSource {
     /// ``WebSessionManager`` and the middlewares require it. The name `-` selects the unnamed
     /// namespace, which all clients without a name share.
     public var namespace: String?
-    /// The Unix time in seconds at which an app with existing sessions switches to ``namespace``.
-    ///
-    /// Choose a time after the rollout of this setting. For 30 days, sessions from before it move
-    /// into the namespace at their first use.
-    public var namespaceSince: Int64?
     /// The time limit for opening a connection. The default is 2 seconds.
     public var connectTimeout = Duration.seconds(2)
     /// The time limit for a reply, after which the connection is closed. The default is 25 seconds.
@@ -80,8 +74,6 @@ public final class HoldfastClient: SessionStore, RevocationSource {
   }
 
   let configuration: Configuration
-  /// The labels of this client's managers. A namespace adopts no session with another label.
-  let labels = Mutex<Set<String>>([])
   private let connector: Connector
   private let changes: ConnectionPool
   /// A separate pool, so that waiters cannot keep a lock's holder from releasing it.
@@ -144,23 +136,9 @@ public final class HoldfastClient: SessionStore, RevocationSource {
   }
 
   private func ask(_ words: [[UInt8]], _ wait: Duration) async throws -> RESPValue {
-    let isPooled = needsOwnConnection(words)
-    guard let wrapped = configuration.inNamespace(words, labels: { labels.withLock { $0 } }) else {
-      return try await ask(words, wait, isPooled)
-    }
-    do {
-      return try await ask(wrapped, wait, isPooled)
-    } catch HoldfastError.other(let word, let message) where message.hasPrefix("unknown command") {
-      // The original message may quote a session id.
-      throw HoldfastError.other(
-        word: word, message: "the daemon does not support namespaces; upgrade holdfastd")
-    }
-  }
-
-  private func ask(_ words: [[UInt8]], _ wait: Duration, _ isPooled: Bool) async throws -> RESPValue
-  {
-    guard isPooled else { return try await connector.connection().send(words) }
-    return try await (wait > .zero ? lockWaits : changes).send(words, waiting: wait)
+    let sent = configuration.inNamespace(words)
+    guard needsOwnConnection(words) else { return try await connector.connection().send(sent) }
+    return try await (wait > .zero ? lockWaits : changes).send(sent, waiting: wait)
   }
 
   /// Whether the command delays later commands on its connection, and with them other tasks.

@@ -28,13 +28,14 @@ public struct SessionDevice: Sendable, Equatable, Codable {
     isCurrent = row.handle == currentHandle
   }
 
-  static func meta(userAgent: String?, label: String) -> String {
+  /// - Parameter hasRememberMe: Lets `holdfast sessions logout` warn that a cookie can undo it.
+  static func meta(userAgent: String?, hasRememberMe: Bool) -> String {
     var object = JSONObject()
     // Counts scalars, because a single `Character` has no size limit.
     object[userAgentKey] = userAgent.map {
       JSONObject.quoted(String(String.UnicodeScalarView($0.unicodeScalars.prefix(256))))
     }
-    object["app"] = JSONObject.quoted(label)
+    if hasRememberMe { object["remember_me"] = Array("true".utf8) }
     return String(decoding: object.bytes, as: UTF8.self)
   }
 }

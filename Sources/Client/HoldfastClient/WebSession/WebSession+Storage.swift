@@ -67,8 +67,7 @@ extension WebSession {
 
   func options(user: String?) throws -> SessionOptions {
     try settings.options(
-      user: user, address: address, userAgent: userAgent, label: manager.label,
-      lifetime: values.lifetime)
+      user: user, address: address, userAgent: userAgent, lifetime: values.lifetime)
   }
 
   func finish(saving: Bool) async throws {

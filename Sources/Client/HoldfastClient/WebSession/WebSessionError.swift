@@ -23,10 +23,10 @@ public struct WebSessionError: Error, Sendable, Equatable, CustomStringConvertib
     "The app has no namespace, so it would accept other apps' logins. Set "
       + "HoldfastClient.Configuration.namespace to a unique name, such as \"shop\", or to "
       + "\"-\" to keep the sessions of one existing app that had no name.")
-  /// The namespace or the time of the switch to it is invalid.
+  /// The namespace is invalid.
   public static let invalidNamespace = Self(
     "The namespace must be 1 to 64 letters, digits, dots, hyphens and underscores, starting with a "
-      + "letter or digit. namespaceSince must be a Unix time in seconds, and requires such a name.")
+      + "letter or digit.")
   /// IP binding is enabled, but the visitor's address is unknown.
   public static let missingAddress = Self(
     "IP binding is enabled, but the visitor's address is unknown. "

@@ -11,8 +11,6 @@ public struct WebSessionManager: Sendable {
   /// The settings that apply to every session.
   public let settings: WebSessionSettings
 
-  /// Marks this app's sessions, so that `holdfast doctor` can tell apps without a namespace apart.
-  let label: String
   let warning: PendingWarning
   let conflictWarning = PendingWarning(
     "Two requests had a conflict over one session key, and the earlier change was overwritten. "
@@ -31,9 +29,6 @@ public struct WebSessionManager: Sendable {
     try settings.validate()
     try store.validateNamespace()
     let database = (store as? HoldfastClient)?.configuration.ignoredDatabase
-    let label = "swift:\(settings.cookie.name)" + (database.map { ":\($0)" } ?? "")
-    if let client = store as? HoldfastClient { client.labels.withLock { _ = $0.insert(label) } }
-    self.label = label
     warning = PendingWarning(
       database.map {
         "Holdfast ignores the database number \($0) in its URL. Only "

@@ -79,7 +79,7 @@ public struct WebSessionSettings: Sendable {
 
   /// The options for a new session or a login. `lifetime` is the session's own, in seconds.
   func options(
-    user: String?, address: String?, userAgent: String?, label: String, lifetime: Int?
+    user: String?, address: String?, userAgent: String?, lifetime: Int?
   ) throws -> SessionOptions {
     let idle =
       lifetime.map { Duration.seconds($0) } ?? idleTimeout
@@ -88,7 +88,8 @@ public struct WebSessionSettings: Sendable {
     var options = SessionOptions(
       user: user, idle: idle.map { min($0, absolute) }, absolute: absolute, address: address)
     guard user != nil else { return options }
-    options.meta = SessionDevice.meta(userAgent: userAgent, label: label)
+    options.meta = SessionDevice.meta(
+      userAgent: userAgent, hasRememberMe: !rememberMeCookies.isEmpty)
     options.limit = limit.map { ($0, limitPolicy) }
     if binding != .off {
       guard let address else { throw WebSessionError.missingAddress }

@@ -53,9 +53,6 @@ import Hummingbird
     var configuration = HoldfastClient.Configuration()
     configuration.password = variable("PASSWORD")
     configuration.namespace = variable("NAMESPACE") ?? "-"
-    configuration.namespaceSince = try variable("NAMESPACE_SINCE").map {
-      Int64(try Date($0, strategy: .iso8601).timeIntervalSince1970)
-    }
     if number("PROTOCOL") == 2 { configuration.protocolVersion = .resp2 }
     if let seconds = number("TIMEOUT") { configuration.replyTimeout = .seconds(seconds) }
 
