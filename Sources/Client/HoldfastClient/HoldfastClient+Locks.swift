@@ -18,11 +18,7 @@ extension HoldfastClient {
   func lockAndLoad(_ id: SessionID, ttl: Duration, address: String?) async throws -> Grant {
     var read = Words("GET", "SLIDE", Self.slideSeconds)
     read.add("IP", address)
-    do {
-      return try await lock(id, ttl, .zero, reading: read.all)
-    } catch let error as HoldfastError where error.isUnknownOption {
-      return try await lock(id, ttl, .zero, reading: [])
-    }
+    return try await lock(id, ttl, .zero, reading: read.all)
   }
 
   private func lock(
@@ -57,32 +53,21 @@ extension HoldfastClient {
     )
   }
 
-  /// Writes a session and releases its lock. Returns false, without doing either, if the daemon is
-  /// too old for that.
+  /// Writes a session and releases its lock.
   func setAndUnlock(_ id: SessionID, _ data: [UInt8], version: Int64, token: LockToken) async throws
-    -> Bool
   {
     var words = Words("SESSION.SET", id.text)
     words.add(data)
     words.add("VERSION", "\(version)")
     words.add("TOKEN", token.text)
     words.add("UNLOCK", if: true)
-    do {
-      try await command(words.all, isRepeatable: true)
-      return true
-    } catch let error as HoldfastError where error.isUnknownOption {
-      return false
-    }
+    try await command(words.all, isRepeatable: true)
   }
 
   /// Releases a lock, and leaves it to the daemon to make sure that replicas have the release.
   func unlockWithoutWait(_ id: SessionID, _ token: LockToken) async throws {
-    do {
-      try await command(
-        Words("SESSION.UNLOCK", id.text, token.text, "NOWAIT").all, isRepeatable: true)
-    } catch let error as HoldfastError where error.isUnknownOption {
-      try await unlock(id, token)
-    }
+    try await command(
+      Words("SESSION.UNLOCK", id.text, token.text, "NOWAIT").all, isRepeatable: true)
   }
 
   /// Extends a lock with `SESSION.EXTEND`. See ``SessionStore/extend(_:_:ttl:)``.

@@ -121,15 +121,6 @@ public enum HoldfastError: Error, Sendable, Equatable {
   }
 }
 
-extension HoldfastError {
-  /// Whether the daemon is too old for one of a command's options.
-  var isUnknownOption: Bool {
-    guard case .other("ERR", let message) = self else { return false }
-    return message.hasPrefix("too many arguments")
-      || message.split(separator: ";").first?.hasSuffix("is not a valid option") == true
-  }
-}
-
 extension HoldfastError: CustomStringConvertible {
   /// The error code, the problem and, if there is one, the fix.
   public var description: String {

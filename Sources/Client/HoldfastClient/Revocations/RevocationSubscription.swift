@@ -64,7 +64,7 @@ final class RevocationSubscription: Sendable {
         connection.sendWithoutWaiting(["PING"])
       }
     }
-    // An older daemon would send unnamed events. Its error for this command ends the connection.
+    // With an invalid name, no event would ever arrive. This command reports that as an error.
     if let selector = configuration.namespaceSelector {
       connection.sendWithoutWaiting(["SESSION.IN", selector, "SESSION.HELP", "IN"])
     }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension WebSession {
-  /// Catches expiry, and revocations by daemons that publish no events.
+  /// Catches expiry, and revocations whose event Redis was not allowed to publish.
   private static let recheckInterval = Duration.seconds(60)
 
   /// Returns once this session has ended or has a new id, or immediately if there is no session.

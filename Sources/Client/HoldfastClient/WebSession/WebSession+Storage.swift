@@ -140,10 +140,8 @@ extension WebSession {
     var hasLostReply = false
     for _ in 0..<Self.writesMax {
       do {
-        if let token = lock?.token,
-          try await client?.setAndUnlock(stored.id, data.bytes, version: version, token: token)
-            == true
-        {
+        if let token = lock?.token, let client {
+          try await client.setAndUnlock(stored.id, data.bytes, version: version, token: token)
           lock = nil
           return
         }
