@@ -46,7 +46,6 @@ struct DoctorTests {
       { ($0.stopMilliseconds, $0.drainMilliseconds) = (5_000, 20_000) }
     ),
     ("user-crowded", .advice, { ($0.largestUserSessions, $0.perUserMax) = (900, 1_000) }),
-    ("keys-former", .advice, { $0.keyLayout = "former" }),
     ("sentinels-too-few", .critical, { $0.sentinels.removeLast() }),
     (
       "master-another", .critical,

@@ -156,7 +156,7 @@ struct RevocationTests {
       // This is what a login leaves when FLUSHDB runs between its two writes.
       try await rig.direct("FLUSHDB")
       try await rig.direct("ZADD sessions:active 99999999999999 flushed")
-      try await rig.ask("SESSION.STATS ACTIVE")
+      try await rig.ask("SESSION.SWEEP UPGRADE")
       #expect(try await rig.direct("GET sessions:layout").text == "braces")
     }
   }

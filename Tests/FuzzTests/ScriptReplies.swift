@@ -36,19 +36,19 @@ enum ScriptReplies {
       UserScript.logoutAll, UserScript.logoutEverybody, UserScript.logoutAgain, UserScript.attach,
       UserScript.describe, KeyScript.lifetime, KeyScript.erase, KeyScript.fetch, KeyScript.fixTTL,
       StatisticsScript.login, StatisticsScript.active, StatisticsScript.activate,
-      LayoutScript.command, LayoutScript.move, LockScript.change, LockScript.extend,
-      LockScript.release, LegacyScript.scan, LegacyScript.mirror, LegacyScript.lockExpiry,
+      LayoutScript.detect, LayoutScript.store, LayoutScript.move,
+      LockScript.change, LockScript.extend,
+      LockScript.release, IndexScan.script,
       SessionScript.current, RegenerationScript.claim, RegenerationScript.release,
       UserScript.markAgain, KeyScript.stringLifetime, RevocationScript.announce,
-    ].flatMap { [$0, $0.inTransition] }.compactMap { $0 }.map { ($0.digest, $0) })
+    ].map { ($0.digest, $0) })
 
   /// As the scripts are loaded, so they are named.
   static let digests = Dictionary(
     uniqueKeysWithValues: scripts.values.map { ($0.source, $0.digest) })
 
   /// Each form: a word, then `i` an integer, `s` a text, `n` nothing, `I` several integers, `E`
-  /// entries of an index, `J` a JSON object, `M` the sealed successor. Without a word: the reply of
-  /// a plain command.
+  /// entries of an index, `J` a JSON object, `M` the sealed successor.
   private static let forms: [String: [String]] = [
     "create": ["OK i i i", "OK i i i", "OK", "TAKEN"],
     "change": ["OK i i s i I", "NONE", "MISMATCH", "M", "WAIT", "EPOCH s"],
@@ -57,18 +57,17 @@ enum ScriptReplies {
       "EPOCH s", "EPOCH n",
     ],
     "set": [
-      "OK i", "OK i s i i I", "NONE", "M", "CONFLICT i", "LOCKLOST", "LOCKLOST s", "WAIT",
+      "OK i", "OK i s i i I", "NONE", "M", "CONFLICT i", "LOCKLOST", "WAIT",
       "EPOCH s", "MORE",
     ],
     "read": [
-      "OK i s E i i i i s i", "OK i s E i i i i n i", "NONE", "M", "CONFLICT i", "LOCKLOST s",
+      "OK i s E i i i i s i", "OK i s E i i i i n i", "NONE", "M", "CONFLICT i", "LOCKLOST",
       "EPOCH s",
     ],
     "current": ["OK i s n", "OK i J n", "OK i s i", "NONE", "M", "EPOCH s"],
     "claimid": ["OK s", "OK s", "CONFLICT s", "TAKEN"],
     "releaseid": ["OK", "TAKEN"],
     "scanindex": ["OK E 0", "OK n 0", "OK E s"],
-    "lockexpiry": ["OK i", "NONE"],
     "commit": ["OK", "OK", "CONFLICT"],
     "destroy": ["OK", "NONE", "M", "EPOCH s"],
     "bind": ["OK", "NONE", "M"],
@@ -91,7 +90,7 @@ enum ScriptReplies {
     "login": ["OK i i", "MORE"],
     "active": ["OK i"],
     "move": ["OK i"],
-    "command": ["s", "s", "n", "0 E"],
+    "layout": ["OK braces", "OK former", "OK s"],
     "lock": ["OK i s i i", "OK i s i i", "OK i", "NONE i i", "MORE lock:session:a i", "MORE s n"],
     "extend": ["OK i", "MORE lock:session:a n"],
   ]

@@ -15,7 +15,6 @@ import Testing
       return isCreate
         ? SessionCommandTests.answer([5000, 9000, 5000].map { .integer($0) }) : Array(":1\r\n".utf8)
     }
-    master.store.values[1] = ["sessions:layout": "braces"]
     return master
   }
 

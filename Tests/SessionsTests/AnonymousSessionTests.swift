@@ -35,7 +35,7 @@ import Testing
     var hints = SessionHints()
     var first = try Self.operation("SESSION.CREATE a")
     _ = first.start(nowMilliseconds: 0, hints: hints)
-    let epochs = RESPValue.array([.text("epoch"), .text("braces")])
+    let epochs = RESPValue.array([.text("epoch")])
     #expect(try Self.call(first.received(epochs, nowMilliseconds: 0)).script?.name == "create")
     let times = [5000, 9000, 5000].map { RESPValue.integer($0) }
     _ = first.received(.array([.text("OK")] + times), nowMilliseconds: answered)

@@ -43,11 +43,9 @@ import Testing
     }
   }
 
-  @Test(arguments: ["u", "*"], [KeyLayout.former, .moving, .braces])
-  func aLogoutRefusesImportsFor30Days(user: String, layout: KeyLayout) async throws {
-    try await withSessions { rig, setup in
-      _ = try setup.redis(bytes("SETEX"), setup.keys.layout, bytes(600), bytes(layout.rawValue))
-      let runner = try rig.connect()
+  @Test(arguments: ["u", "*"])
+  func aLogoutRefusesImportsFor30Days(user: String) async throws {
+    try await withSessions { _, runner in
       try runner.run("LOGOUTALL", user)
       let ttl = try runner.redis(bytes("TTL"), Self.marker(user, runner)).integerValue ?? 0
       #expect((29 * 86_400...30 * 86_400).contains(ttl))
@@ -70,7 +68,7 @@ import Testing
       let rig = Rig(
         node: try await SharedRedis.node(), configuration: configuration, isReplaying: false)
       let (runner, other) = (try rig.connect(), try rig.connect())
-      try runner.learnLayout()
+      try runner.warmUp()
       runner.beforeCall = { _ in
         guard runner.calls.count == step else { return }
         isReached = true

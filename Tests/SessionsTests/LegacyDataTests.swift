@@ -6,15 +6,12 @@ import Testing
 
 @testable import Sessions
 
-/// Data in key format 1: attached keys in the session index, locks under a session's previous id,
-/// and data that looks encrypted. `Tests/Integration/Compatibility/stored` loads recorded data
-/// of each release.
+/// Data in key format 1: attached keys in the session index, and data that looks encrypted.
+/// `Tests/Integration/Compatibility/stored` loads recorded data of each release.
 @Suite(.needsRedis) struct LegacyDataTests {
   /// How a Redis with data in key format 1 can look to this daemon.
   enum Situation: CaseIterable {
-    /// Redis has native sessions, so keys keep their format.
-    case former
-    /// `SESSION.SWEEP UPGRADE` has renamed the indexes.
+    /// The conversion has renamed the indexes.
     case upgraded
     /// Redis had no native session, so the daemon chose hash tags and renamed nothing.
     case stranded
@@ -34,25 +31,20 @@ import Testing
     try runner.client.command([bytes("EXISTS")] + keys).integerValue
   }
 
-  private static func setFormer(_ runner: Runner) throws {
-    _ = try runner.redis(bytes("SETEX"), runner.keys.layout, bytes(600), bytes("former"))
-  }
-
   /// Gives user `u` native sessions (unless stranded) and attached keys that sort after them.
   private func withAttached(
     _ situation: Situation, keys count: Int = 1, sessions: Int = 1,
     _ body: @Sendable (Runner, _ keys: [[UInt8]], _ sessions: Int) throws -> Void
   ) async throws {
     try await withSessions { rig, runner in
-      try Self.setFormer(runner)
       let (old, sessions) = (try rig.connect(), situation == .stranded ? 0 : sessions)
       for _ in 0..<sessions { _ = try old.create("d", "USER", "u") }
+      try runner.revertToFormat1()
       let keys = try (0..<count).map { try Self.frameworkKey(runner, "\($0)") }
       let entries = keys.flatMap { [bytes(1 << 45), bytes("k1:") + $0] }
       _ = try runner.client.command([bytes("ZADD"), Self.legacyIndex(runner)] + entries)
       _ = try runner.redis(bytes("EXPIRE"), Self.legacyIndex(runner), bytes(1000))
-      _ = try runner.redis(bytes("DEL"), runner.keys.layout)
-      if situation == .upgraded { try rig.connect().run("SWEEP", "UPGRADE", "RATE", "1000000") }
+      try runner.convertKeys()
       try body(try rig.connect(), keys, sessions)
     }
   }
@@ -104,27 +96,15 @@ import Testing
     }
   }
 
-  @Test(arguments: [Situation.former, .upgraded], [1, 150])
-  func attachedKeysDoNotCountTowardALimit(situation: Situation, count: Int) async throws {
-    try await withAttached(situation, keys: count) { host, keys, _ in
+  @Test(arguments: [1, 150])
+  func attachedKeysDoNotCountTowardALimit(count: Int) async throws {
+    try await withAttached(.upgraded, keys: count) { host, keys, _ in
       let login = ["CREATE", "d", "USER", "u", "LIMIT", "2"].map { bytes($0) }
       let second = try host.run(login + [bytes("REJECT")])
       #expect(second.word == "answer")
       #expect(try host.run(login + [bytes("REJECT")]).word == "SESSIONLIMIT")
       #expect(try host.run(login + [bytes("EVICT")])["evicted"].elements?.count == 1)
       #expect(try Self.existing(keys, host) == Int64(count))
-    }
-  }
-
-  /// A daemon that uses key format 1 finds attached keys only in the session index.
-  @Test(arguments: Situation.allCases)
-  func aKeyIsAttachedInBothFormatsUntilTheUpgrade(situation: Situation) async throws {
-    try await withAttached(situation) { host, _, _ in
-      let key = try Self.frameworkKey(host, "new")
-      try host.run([bytes("ATTACH"), bytes("v"), key])
-      let indexes = [Self.legacyIndex(host, user: "v"), host.keys.attached(toUser: bytes("v"))]
-      let found = try indexes.map { try host.redis(bytes("ZSCORE"), $0, bytes("k1:") + key) }
-      #expect(found.map { $0 != .null } == [situation == .former, true])
     }
   }
 
@@ -143,20 +123,9 @@ import Testing
     }
   }
 
-  @Test func deletedKeysDoNotPileUpInTheSessionIndex() async throws {
-    try await withAttached(.former) { host, _, _ in
-      for number in 0..<50 {
-        let key = try Self.frameworkKey(host, "login\(number)")
-        try host.run([bytes("ATTACH"), bytes("v"), key])
-        _ = try host.redis(bytes("DEL"), key)
-      }
-      #expect(try host.redis(bytes("ZCARD"), Self.legacyIndex(host, user: "v")) == .integer(1))
-    }
-  }
-
   /// More attached keys than one script may read.
   @Test func noSessionIsEvictedForAttachedKeys() async throws {
-    try await withAttached(.former, keys: 2010) { host, _, _ in
+    try await withAttached(.upgraded, keys: 2010) { host, _, _ in
       let login = ["CREATE", "d", "USER", "u", "LIMIT", "5"].map { bytes($0) }
       let rejecting = try host.run(login + [bytes("REJECT")])
       let evicting = try host.run(login + [bytes("EVICT")])
@@ -201,49 +170,6 @@ import Testing
         try host.run(.retry(saved, SessionContext(host.configuration)))
         #expect(try [victim, later].map { try Self.existing([$0], host) } == [0, 1])
         if command == "LOGOUTALL" { return #expect(try Self.existing([key], host) == 0) }
-      }
-    }
-  }
-
-  @Test(arguments: [false, true])
-  func aLockUnderThePreviousIDStillAuthorizesWrites(isUpgraded: Bool) async throws {
-    try await withSessions { rig, runner in
-      try Self.setFormer(runner)
-      let host = try rig.connect()
-      let id = text(try host.create("a"))
-      let session = try host.keys.prefix + bytes("session:") + host.stored(bytes(id))
-      _ = try host.redis(bytes("HSET"), session, bytes("former"), bytes("before"))
-      _ = try host.redis(
-        bytes("SETEX"), host.keys.legacyLock(bytes("before")), bytes(600), bytes("ab:1"))
-      if isUpgraded { try host.run("SWEEP", "UPGRADE", "RATE", "1000000") }
-      #expect(try host.run("SET", id, "b", "TOKEN", "ab:2").word == "LOCKLOST")
-      #expect(try host.run("REGENERATE", id, "TOKEN", "ab:2").word == "LOCKLOST")
-      // A holder of the new id's lock takes precedence.
-      let lock =
-        try isUpgraded
-        ? host.keys.lock(host.stored(bytes(id))) : host.keys.legacyLock(host.stored(bytes(id)))
-      _ = try host.redis(bytes("SETEX"), lock, bytes(600), bytes("cd:3"))
-      #expect(try host.run("SET", id, "c", "TOKEN", "ab:1").word == "LOCKLOST")
-      _ = try host.redis(bytes("DEL"), lock)
-      #expect(try host.run("SET", id, "b", "TOKEN", "ab:1") == .value(.integer(2)))
-      #expect(try host.run("REGENERATE", id, "TOKEN", "ab:1")["won"] == .integer(1))
-    }
-  }
-
-  /// The write's script cannot reach that lock, so the lock table must release it.
-  @Test func aRetriedSaveLeavesTheLockUnderThePreviousIDToTheLockTable() async throws {
-    try await withSessions { rig, runner in
-      try Self.setFormer(runner)
-      let host = try rig.connect()
-      let id = text(try host.create("a"))
-      let session = try host.keys.prefix + bytes("session:") + host.stored(bytes(id))
-      _ = try host.redis(bytes("HSET"), session, bytes("former"), bytes("before"))
-      _ = try host.redis(
-        bytes("SETEX"), host.keys.legacyLock(bytes("before")), bytes(600), bytes("ab:1"))
-      for attempt in ["first", "retry"] {
-        let reply = try host.run("SET", id, "b", "VERSION", "1", "TOKEN", "ab:1", "UNLOCK")
-        #expect(reply == .value(.integer(2)), "\(attempt)")
-        #expect(host.last?.lockRelease?.isExecuted == false, "\(attempt)")
       }
     }
   }

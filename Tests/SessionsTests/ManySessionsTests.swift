@@ -138,8 +138,8 @@ import Testing
       runner.beforeCall = { _ in runner.hasMasterChanged = runner.calls.count == 4 }
       #expect(try runner.run("STATS", "USER", "u")["sessions"] == .integer(Int64(Self.count)))
       let beginnings = runner.calls.count { call in
-        guard case .script(_, _, let words) = call.body else { return false }
-        return words.starts(with: [bytes("ZSCAN"), bytes(0)])
+        guard case .command(let words) = call.body else { return false }
+        return words[0] == bytes("ZSCAN") && words[2] == bytes(0)
       }
       #expect(beginnings == 2)
       runner.beforeCall = { _ in runner.hasMasterChanged = runner.calls.count == 2 }

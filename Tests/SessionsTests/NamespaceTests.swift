@@ -32,7 +32,7 @@ import Testing
       let separate = try Self.apps.indices.map { app in
         let runner = try rig.connect()
         runner.configuration.prefix += "alone\(app):"
-        try runner.learnLayout()
+        try runner.warmUp()
         return runner
       }
       var reads = 0

@@ -39,7 +39,7 @@ import Testing
         content: SessionHint.Content(
           version: 1, digest: 0, isCompressed: false, idleMilliseconds: 1000, epoch: nil,
           slidesMilliseconds: 1000),
-        globalEpoch: GlobalEpoch(value: nil, layout: bytes("braces"), sentMilliseconds: 0)))
+        globalEpoch: GlobalEpoch(value: nil, sentMilliseconds: 0)))
     return hints
   }
 
@@ -55,7 +55,7 @@ import Testing
   @Test func restartedCommandIsUncertainWithoutMaster() throws {
     var destroy = try Self.operation("SESSION.DESTROY", "ID")
     _ = destroy.start(nowMilliseconds: 0)
-    let epochs = RESPValue.array([.null, .text("braces")])
+    let epochs = RESPValue.array([.null])
     #expect(Self.script(destroy.received(epochs, nowMilliseconds: 0)) == "destroy")
     destroy.masterChanged()
     #expect(destroy.isOutdated)

@@ -203,7 +203,7 @@ import Testing
           words, SessionContext(SessionConfiguration()), random: &random)
       else { throw LabError.failed("refused") }
       _ = operation.start(nowMilliseconds: 0)
-      _ = operation.received(.array([.null, .text("braces")]), nowMilliseconds: 0)
+      _ = operation.received(.array([.null]), nowMilliseconds: 0)
       return operation
     }
     var plain = try parse("")

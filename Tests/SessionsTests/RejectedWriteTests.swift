@@ -66,7 +66,7 @@ import Testing
   /// Creates a session that is due to slide and has just been regenerated from `OLD`.
   private static func populate(_ runner: Runner, for line: String) throws -> [[UInt8]] {
     _ = try runner.redis(bytes("FLUSHDB"))
-    try runner.learnLayout()
+    try runner.warmUp()
     let old = text(try runner.create("a", "USER", "U"))
     let made = try runner.run("REGENERATE", old, "GRACE", "600000")
     let key = try runner.sessionKey(made.id)

@@ -65,7 +65,7 @@ func withSessions(
   let rig = Rig(
     node: try await SharedRedis.node(), configuration: configuration, isReplaying: isReplaying)
   let runner = try rig.connect()
-  try runner.learnLayout()
+  try runner.warmUp()
   try await body(rig, runner)
   let keys = try runner.allKeys()
   #expect(try runner.keysWithoutTTL(among: keys) == [])
@@ -278,12 +278,12 @@ final class Runner {
   }
 
   /// Every script of every test is held to the layout: its keys are in one hash slot, and it
-  /// touches no other. Only the piece that moves former keys touches others.
+  /// touches no other. Only the conversion of key format 1 is exempt.
   private func evaluate(_ script: Script, _ keys: [[UInt8]], _ arguments: [[UInt8]]) throws
     -> RESPValue
   {
-    let isInTransition = script.source.utf8.starts(with: "local moved".utf8)
-    #expect(Set(keys.map { SessionKeys.hashTag(of: $0) }).count <= 1, "\(script.name)")
+    let isExempt = script == LayoutScript.detect || script == LayoutScript.move
+    #expect(isExempt || Set(keys.map { SessionKeys.hashTag(of: $0) }).count <= 1, "\(script.name)")
     let rest = [bytes(keys.count)] + keys + arguments
     if let first = keys.first, let seconds = clockSkewSeconds[first] {
       let skewed: String = Self.clock(aheadBy: seconds) + script.source
@@ -293,11 +293,7 @@ final class Runner {
       let reply = try client.command([bytes("EVALSHA"), digest] + rest)
       guard case .error(let text) = reply, text.hasPrefix("NOSCRIPT") else { return reply }
     }
-    let head = isInTransition ? LayoutScript.transition.utf8.count : 0
-    let source = bytes(script.source)
-    let guarded =
-      script.name == "move"
-      ? source : source[..<head] + bytes(Self.declaredKeysOnly) + source[head...]
+    let guarded = bytes((isExempt ? "" : Self.declaredKeysOnly) + script.source)
     let digest = try #require(try client.command([bytes("SCRIPT"), bytes("LOAD"), guarded]).bulk)
     Self.checked.withLock { $0[script] = digest }
     return try client.command([bytes("EVALSHA"), digest] + rest)
@@ -349,9 +345,8 @@ final class Runner {
 extension Runner {
   var keys: SessionKeys { SessionKeys(prefix: configuration.prefix) }
 
-  /// As a daemon knows it after its first commands.
-  func learnLayout() throws {
-    _ = try redis(bytes("SET"), keys.layout, bytes("braces"), bytes("EX"), bytes(600), bytes("NX"))
+  /// Caches the global epoch, as a daemon has after its first command.
+  func warmUp() throws {
     try run("STATS", "ACTIVE")
   }
 

@@ -190,8 +190,6 @@ package struct DeploymentFacts: Sendable, Equatable {
   package var unseenClients = 0
   /// The sessions of the user who has the most, where they are very many.
   package var largestUserSessions: Int64 = 0
-  /// The key format that `SESSION.STATS ACTIVE` reports; nil if unknown.
-  package var keyLayout: String?
   /// How many sessions a user may have.
   package var perUserMax: Int64 = 0
   /// Files of secrets that every user of this host can read.

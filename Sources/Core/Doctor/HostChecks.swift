@@ -5,7 +5,7 @@ extension Doctor {
   static let hostChecks: [Check] = [
     notServing, failingRequests, troubles, descriptors, memory, stopTimeout, backlog, unseenClients,
     secrets,
-    certificates, serverCertificates, unverified, crowdedUser, formerKeys,
+    certificates, serverCertificates, unverified, crowdedUser,
   ]
 
   /// An outage is a finding even if no cause is found.
@@ -143,21 +143,6 @@ extension Doctor {
         "At the limit, each login revokes that user's oldest session. Make automated clients "
           + "reuse their session, or give it a short IDLE timeout."
       )
-    ]
-  }
-
-  private static let formerKeys: Check = { facts in
-    guard facts.keyLayout == "former" || facts.keyLayout == "moving" else { return [] }
-    let advice =
-      facts.keyLayout == "former"
-      ? "Once every host runs this version, run"
-      : "The upgrade has started, so older daemons must not run. If it was interrupted, run"
-    return [
-      Finding(
-        .advice, "keys-former", "sessions",
-        "sessions still use the previous key format",
-        "This puts extra load on Redis. \(advice) "
-          + "`holdfast sessions upgrade --yes`.")
     ]
   }
 

@@ -148,12 +148,6 @@ public struct RedisCall: Sendable, Equatable {
     return call
   }
 
-  /// A read of keys that may be in key format 1.
-  static func command(_ name: String, movable keys: [[UInt8]], _ rest: [[UInt8]] = []) -> RedisCall
-  {
-    RedisCall(LayoutScript.command, keys, [bytes(name)] + rest, .read)
-  }
-
   /// Pipelines one or more single calls.
   init(together calls: [RedisCall]) {
     let last = calls[calls.count - 1]
@@ -216,21 +210,6 @@ public struct RedisCall: Sendable, Equatable {
   var upkeep: RedisCall {
     var call = optional
     call.needsConfirmation = false
-    return call
-  }
-
-  /// Adapts a single call to a Redis that may have key format 1: it uses the translating script,
-  /// and appends the key prefix.
-  func inTransition(_ keys: SessionKeys) -> RedisCall {
-    guard let script, let other = script.inTransition,
-      let headEnd = frame.firstIndex(of: UInt8(ascii: "\r")),
-      let count = Int(String(decoding: frame[1..<headEnd], as: UTF8.self))
-    else { return self }
-    var call = self
-    call.script = other
-    call.frame =
-      bytes("*\(count + 1)\r\n") + other.call + frame[(headEnd + 2 + script.call.count)...]
-    call.frame.writeBulk(keys.prefix)
     return call
   }
 

@@ -171,8 +171,8 @@ public final class SessionCommand: Sendable {
         + "instead, and DRYRUN only counts them. PATTERN and DB select a framework's own keys. "
         + "Returns the numbers of keys scanned, found without a TTL and changed, some examples, "
         + "and a cursor. REKEY re-encrypts data with the current key, or decrypts it with PLAIN. "
-        + "UPGRADE converts keys to the current format; run it only after upgrading every "
-        + "daemon. FOR limits the run time, and CURSOR resumes a scan. Cursor 0 means that the "
+        + "UPGRADE converts keys to the current format, which the daemon also does by "
+        + "itself. FOR limits the run time, and CURSOR resumes a scan. Cursor 0 means that the "
         + "scan is complete. After a failover, start again without CURSOR."),
     SessionCommand(
       .lock,

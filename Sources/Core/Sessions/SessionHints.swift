@@ -44,18 +44,8 @@ package struct GlobalEpoch: Sendable, Equatable {
 
   /// Nil before the first `SESSION.LOGOUTALL *`.
   var value: [UInt8]?
-  /// The key format, which is read together with the epoch. Nil if unknown.
-  var layout: KeyLayout?
   /// When the read was sent, if ever.
   var sentMilliseconds: Int64?
-
-  init() {}
-
-  init(value: [UInt8]?, layout: [UInt8]?, sentMilliseconds: Int64) {
-    self.value = value
-    self.layout = layout.flatMap { KeyLayout(rawValue: String(decoding: $0, as: UTF8.self)) }
-    self.sentMilliseconds = sentMilliseconds
-  }
 
   func isFresh(at now: Int64) -> Bool {
     sentMilliseconds.map { now - $0 < Self.freshMilliseconds } ?? false
@@ -101,11 +91,6 @@ package struct SessionHints: Sendable {
 
   /// Creates an empty cache.
   package init() {}
-
-  /// Adapts a call of the lock table to the key format of this Redis.
-  package func adapt(_ call: RedisCall, _ context: SessionContext) -> RedisCall {
-    globalEpoch.adapt(call, context.keys)
-  }
 
   subscript(_ stored: [UInt8]) -> SessionHint? {
     guard let position = position(of: stored) else { return nil }

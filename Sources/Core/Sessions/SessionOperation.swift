@@ -179,6 +179,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// Whether it scans the keyspace. Only a few such commands may run at a time.
   package var isKeyspaceScan: Bool { work.isKeyspaceScan }
 
+  /// Whether it converts key format 1. No other command may run on that format.
+  package var convertsKeys: Bool { work.convertsKeys }
+
   /// Whether it also counts a successful login.
   package var isLogin: Bool { work.isLogin }
 

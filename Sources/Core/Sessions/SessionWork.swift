@@ -29,6 +29,7 @@ protocol SessionWork: Sendable {
   /// The session that it currently applies to.
   var target: SessionTarget? { get }
   var isKeyspaceScan: Bool { get }
+  var convertsKeys: Bool { get }
   var isLogin: Bool { get }
   var isUndoing: Bool { get }
   var confirmsEarlierRevocations: Bool { get }
@@ -55,6 +56,7 @@ extension SessionWork {
   var isOutdated: Bool { false }
   var target: SessionTarget? { nil }
   var isKeyspaceScan: Bool { false }
+  var convertsKeys: Bool { false }
   var isLogin: Bool { false }
   var isUndoing: Bool { false }
   var confirmsEarlierRevocations: Bool { false }

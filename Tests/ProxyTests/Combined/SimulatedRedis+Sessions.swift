@@ -12,8 +12,7 @@ extension SimulatedRedis {
       SessionScript.create, SessionScript.destroy, SessionScript.end, LockScript.change,
       StatisticsScript.activate, KeyScript.mark,
     ]
-    let pairs = scripts.flatMap { [($0.digest, $0), (($0.inTransition ?? $0).digest, $0)] }
-    return Dictionary(pairs) { first, _ in first }
+    return Dictionary(uniqueKeysWithValues: scripts.map { ($0.digest, $0) })
   }()
 
   /// Returns nil for any other script.

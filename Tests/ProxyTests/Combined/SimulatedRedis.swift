@@ -135,7 +135,7 @@ final class SimulatedRedis: FakeCommands {
     switch command[0] {
     case "GET": return self[command[1]].map { .text($0) } ?? .null
     case "MGET":
-      let values = command.dropFirst().map { $0 == "sessions:layout" ? "braces" : self[$0] }
+      let values = command.dropFirst().map { self[$0] }
       return .array(values.map { value in value.map { .text($0) } ?? .null })
     case "INCR":
       let next = (self[command[1]].flatMap { Int($0) } ?? 0) + 1

@@ -34,11 +34,12 @@ extension FakeConnection {
     case "GET": write(value)
     case "MGET":
       outbox.writeArrayHeader(command.count - 1)
-      for name in command.dropFirst() { write(name == "sessions:layout" ? "braces" : self[name]) }
+      for name in command.dropFirst() { write(self[name]) }
     // The fake has no sorted sets.
     case "EXISTS": outbox.writeInteger(Int64(command.dropFirst().count { self[$0] != nil }))
-    case "ZREM", "UNLINK": outbox.writeInteger(0)
+    case "ZREM", "ZCARD", "UNLINK": outbox.writeInteger(0)
     case "ZRANGE": outbox.writeArrayHeader(0)
+    case "ZSCAN": outbox.write(.array([.text("0"), .array([])]), version)
     case "TIME": outbox.write(.array([.text("1800000000"), .text("0")]), version)
     case "PING": outbox.writeSimple("PONG")
     case "ECHO": outbox.writeBulk(command[1])

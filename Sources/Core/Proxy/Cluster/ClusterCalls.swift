@@ -152,12 +152,6 @@ final class ClusterCalls: WorkerComponent {
       // The regular refresh still asks, because only one connection may be stuck.
       if isEpochShardSilent, run.operation != nil { planned.reply = planned.fallback }
       if planned.reply == nil { epochRequestMilliseconds = now }
-    case .layoutRead(let layout):
-      var reply: [UInt8] = []
-      // A script reads it with `GET`, and anything else with `MGET`.
-      if call.script == nil { reply.writeArrayHeader(1) }
-      reply.writeBulk(layout)
-      planned.reply = reply
     }
     return planned
   }

@@ -12,7 +12,7 @@ struct SessionBacklog {
   private var packed: [ClientID: (command: UInt64, data: StoredData)] = [:]
   private var revokedSessions: RevokedSessions
   private var pendingEpochs = PendingEpochs()
-  private var sessions: SessionConfiguration
+  private(set) var sessions: SessionConfiguration
   /// Retries revocations until a replica has them.
   var revocationRetries = RevocationRetries()
   var postponedRevocations = PostponedRevocations()
@@ -25,6 +25,8 @@ struct SessionBacklog {
   private(set) var absent: [ClientID] = []
   /// How many times any master has been replaced.
   private(set) var masterChangeCount = 0
+  var keyFormat = KeyFormatCheck.passed
+  private(set) var checksKeyFormat = false
   /// When background work first had a master to run on.
   var firstWorkMilliseconds: Int64?
   /// The internal clients that run the daemon's own session commands.
@@ -33,7 +35,7 @@ struct SessionBacklog {
   /// The kinds of background work. Lock calls have their own client, so that they never queue
   /// behind work that can take minutes.
   enum OwnWork: Hashable {
-    case locks, ends
+    case locks, ends, keyFormat
     /// Uses the same link as the commands that create the sessions.
     case activations(linkChoice: Int)
     /// Uses the same link as the clients whose reads it runs.
@@ -43,7 +45,7 @@ struct SessionBacklog {
       switch self {
       case .locks: .daemon
       case .ends, .readsAhead: .background
-      case .activations: .statistics
+      case .activations, .keyFormat: .statistics
       }
     }
   }
@@ -66,6 +68,12 @@ struct SessionBacklog {
     hints = SessionHints()
     masterChangeCount += 1
     revocationRetries.masterChanged(at: now)
+    // A running check restarts by itself.
+    if checksKeyFormat, keyFormat == .passed { keyFormat = .due }
+  }
+
+  mutating func requireKeyFormatChecks() {
+    if !sessions.isCluster { (checksKeyFormat, keyFormat) = (true, .due) }
   }
 
   // MARK: Waiting

@@ -9,6 +9,8 @@ final class SessionRun {
     case end(RevocationRetries.Attempt)
     /// Background cleanup after a client's command.
     case cleanup
+    /// The check of a new master's key format.
+    case keyFormat
     /// One call of the lock queue, which gets the reply with this ticket.
     case call(ticket: UInt64)
     /// A client's command that the host answers.

@@ -59,10 +59,11 @@ extension SessionRunner {
     case .part(let part):
       part.isReplicated = run.replicatedGeneration != nil
       finishPart(part, answer, on: client)
-    case .call, .cleanup: break
+    case .call, .cleanup, .keyFormat: break
     }
     if client.isInternal { bytes.removeAll(keepingCapacity: true) }
     bytes.withUnsafeBytes { context.answer(client, position, $0) }
+    if case .keyFormat = run.purpose { finishKeyFormatCheck(answer) }
   }
 
   func learn(from operation: SessionOperation, _ answer: SessionReply, isApplied: Bool) {

@@ -105,7 +105,8 @@ final class SessionRunner: WorkerComponent {
     guard let usual = chosen, upstream.isOpen(usual), client.deferred.count == 0,
       !upstream.mayStillExecuteSessionWrites(of: client),
       upstream.maySend(upstream.effect(ofNext: call, in: run), of: client),
-      upstream.checkSessionLease(for: run), backlog.reads == nil || !run.needsVersionCheck
+      upstream.checkSessionLease(for: run), backlog.reads == nil || !run.needsVersionCheck,
+      backlog.keyFormat == .passed || mayPrecedeKeyFormatCheck(run)
     else {
       upstream.expectResumption(of: client)
       // This keeps the client's later commands from overtaking the call.
@@ -181,7 +182,9 @@ final class SessionRunner: WorkerComponent {
   }
 
   /// Continues the commands that wait for a time, a master or the end of a fence.
-  func resumeWaiting() {
+  ///
+  /// - Parameter refusal: An error to pass to the calls that have not been sent.
+  func resumeWaiting(refusal: String? = nil) {
     for id in backlog.takeDeparted(where: { clients[$0]?.sessionRuns.isEmpty ?? true }) {
       forget(id)
     }
@@ -211,11 +214,13 @@ final class SessionRunner: WorkerComponent {
           let upstream = route(client)
           let reason =
             upstream.sessionLeaseReason(for: run) ?? upstream.pauseReason(of: client)
-            ?? upstream.waitReason
+            ?? keyFormatReason(of: client) ?? upstream.waitReason
           advance(client, position, .error(ErrorReply.noMaster(reason)))
           continue
         }
-        if run.mustRebuildCall {
+        if let refusal {
+          advance(client, position, .error(refusal))
+        } else if run.mustRebuildCall {
           advance(client, position, .null)
         } else {
           sendCall(client, position, run, call)
@@ -287,7 +292,11 @@ final class SessionRunner: WorkerComponent {
       client, position, run, .error("ERR holdfastd is shutting down; run the command again"))
   }
 
-  func applyConfiguration() { backlog.reconfigure(configuration.sessions) }
+  func applyConfiguration() {
+    let (old, new) = (backlog.sessions, configuration.sessions)
+    backlog.reconfigure(new)
+    if old.database != new.database || old.prefix != new.prefix { sessionsMoved() }
+  }
 
   func queueActivation(_ activation: Activation, of client: Client) {
     backlog.queueActivation(activation, linkChoice: client.linkChoice % configuration.linksPerGroup)

@@ -52,20 +52,18 @@ struct SessionAttach: Procedure {
   }
 
   mutating func begin() -> SessionStep {
-    readLayoutIfNeeded { work in
-      work.examine([work.entry], of: work.user) {
-        guard let key = $1.first, key.isLive else { return .reply(.noKey) }
-        return $0.attach(ttlMilliseconds: key.details.last?.clampedInteger ?? 0)
-      }
+    guard let (database, key) = entry.attached else { return .unexpected }
+    return send([RedisCall(KeyScript.lifetime, [key], [database], .read)]) { work, replies in
+      guard let ttl = replies[0].clampedInteger else { return .unexpected }
+      return ttl == -2 ? .reply(.noKey) : work.attach()
     }
   }
 
-  private mutating func attach(ttlMilliseconds: Int64) -> SessionStep {
+  private mutating func attach() -> SessionStep {
     let describing = about.map {
       RedisCall(UserScript.describe, [keys.aboutAttached(toUser: user)], [entry.member, $0])
     }
-    let mirror = mirroring(entry.member, of: user, ttlMilliseconds: ttlMilliseconds)
-    let others = [mirror] + (describing.map { [$0] } ?? [])
+    let others = describing.map { [$0] } ?? []
     let call = RedisCall(
       UserScript.attach, [keys.attached(toUser: user)], [entry.member, context.perUserMax])
     return run(call, behind: others) { work, answer in

@@ -313,7 +313,7 @@ struct SessionCreate: Procedure {
   private mutating func keyIsMissing() -> SessionStep {
     guard isGiven else { return .reply(.noKey) }
     // Another request may have imported it a moment ago.
-    return send([.command("EXISTS", movable: [keys.session(new.stored)])]) {
+    return send([.command("EXISTS", [keys.session(new.stored)])]) {
       .reply($1 == [.integer(1)] ? .idTaken : .noKey)
     }
   }

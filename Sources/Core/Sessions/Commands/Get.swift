@@ -89,8 +89,7 @@ struct SessionGet: Procedure {
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
     self.isFenced = isFenced
     let mustSlide = isSliding && context.configuration.slidingPercent == 0
-    guard !options.isFull, !mustSlide, context.pendingEpochs.isEmpty, followed.hops == 0,
-      flow.epochs.global.layout != .former
+    guard !options.isFull, !mustSlide, context.pendingEpochs.isEmpty, followed.hops == 0
     else { return runScript(now) }
     return readPlainly(now)
   }

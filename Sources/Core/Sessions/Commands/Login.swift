@@ -42,9 +42,7 @@ struct SessionLogin: Procedure {
     self.login = login
   }
 
-  mutating func begin() -> SessionStep { readLayoutIfNeeded { $0.count() } }
-
-  private mutating func count() -> SessionStep {
+  mutating func begin() -> SessionStep {
     countLogin(login) { work, counted in
       let result = SessionReply.map([("ok", counted.answer[0]), ("fail", counted.answer[1])])
       guard !work.login.isSuccess else { return .reply(result) }
@@ -91,7 +89,7 @@ extension Procedure {
     _ login: Login, then next: @escaping Then<(day: Day, answer: ScriptAnswer)>
   ) -> SessionStep {
     let own = [keys.index(ofUser: login.user), keys.epoch(ofUser: login.user)]
-    return readDay(along: [.command("EXISTS", movable: own)]) { work, day, replies in
+    return readDay(along: [.command("EXISTS", own)]) { work, day, replies in
       let hasKeys = replies != [.integer(0)]
       return work.run(work.counting(login, on: day, hasKeys: hasKeys, wasHere: nil)) {
         guard $1.word == .more else { return next(&$0, (day, $1)) }

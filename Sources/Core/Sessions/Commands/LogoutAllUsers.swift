@@ -92,8 +92,7 @@ struct EverybodyLogout: ScanningProcedure {
         }
       }
     }
-    // The key format may still have to be detected, which needs the live sessions.
-    return listNamespaces(along: [.command("GET", movable: [keys.layout])]) { work, namespaces in
+    return listNamespaces { work, namespaces in
       work.send(namespaces.map { work.context.countingActive(in: $0).optional }) { work, replies in
         let counts = replies.map { ScriptAnswer($0)?.integer(0) ?? 0 }
         work.revoked = max(work.revoked, counts.reduce(0) { $0.addingClamped($1) })
@@ -125,7 +124,7 @@ struct EverybodyLogout: ScanningProcedure {
     let marker = keys.once(nonce + bytes(":lost"), beside: keys.globalEpoch)
     let marking = RedisCall(KeyScript.mark, [marker], [[], Self.onceMilliseconds], .background)
     let reads: [RedisCall] = [
-      .command("GET", movable: [keys.globalEpoch]), .command("EXISTS", [marker]),
+      .command("GET", [keys.globalEpoch]), .command("EXISTS", [marker]),
     ]
     return send(reads) { work, replies in
       guard replies[0].bulk ?? [] == epoch.former || replies[1] == .integer(1) else {
@@ -199,9 +198,7 @@ struct EverybodyLogout: ScanningProcedure {
   /// probed in one round trip.
   private mutating func visitIndexes(_ found: [[UInt8]]) -> SessionStep {
     let users = found.compactMap { keys.user(ofAttached: $0) }
-    let scans = found.filter(keys.isSessionIndex).map {
-      IndexScan($0, script: LegacyScript.scanExactKey)
-    }
+    let scans = found.filter(keys.isSessionIndex).map { IndexScan($0) }
     return send(scans.map(\.call)) { work, replies in
       let needed = zip(scans, replies).filter { IndexScan.mayHaveEntries($1) }.map(\.0)
       return work.detach(from: needed[...], thenFrom: users)

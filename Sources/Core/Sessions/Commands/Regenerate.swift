@@ -133,30 +133,29 @@ struct SessionRegenerate: Procedure {
     // A new master may have the commit but not the copy.
     if isCommitting, let copy { return prepare(copy) }
     (isCommitting, hasWon) = (false, false)
-    return readSession(heldUntil: nil)
+    return readSession()
   }
 
-  private mutating func readSession(heldUntil: [UInt8]?) -> SessionStep {
+  private mutating func readSession() -> SessionStep {
     guard tries < Self.triesMax else { return giveUp(.contended) }
     let names = [keys.session(followed.stored), keys.lock(followed.stored)]
     let (condition, freezes) = (request.condition, tries > 0)
-    let arguments: [[UInt8]] =
-      [
-        request.options.address?.hexadecimal ?? [], required?.argument ?? [],
-        condition.token, flag(freezes),
-      ] + (heldUntil.map { [$0] } ?? [])
+    let arguments: [[UInt8]] = [
+      request.options.address?.hexadecimal ?? [], required?.argument ?? [], condition.token,
+      flag(freezes),
+    ]
     return runWithEpochs {
       RedisCall(
         RegenerationScript.read, names, $0.arguments + arguments, freezes ? .background : .read)
     } then: { work, answer in
       guard work.given != nil, answer.word == .none || answer.word == .moved else {
-        return work.read(answer, hasCheckedFormerLock: heldUntil != nil)
+        return work.read(answer)
       }
-      return work.unlessRepeated { $0.read(answer, hasCheckedFormerLock: heldUntil != nil) }
+      return work.unlessRepeated { $0.read(answer) }
     }
   }
 
-  private mutating func read(_ answer: ScriptAnswer, hasCheckedFormerLock: Bool) -> SessionStep {
+  private mutating func read(_ answer: ScriptAnswer) -> SessionStep {
     if isRevoked { return giveUp(.reply(.noSession)) }
     switch answer.word {
     case .ok:
@@ -184,11 +183,7 @@ struct SessionRegenerate: Procedure {
       return discardCopy { $0.readSuccessor() }
     case .mismatch: return giveUp(.reply(.bindingMismatch(hasAddress: true)))
     case .conflict: return giveUp(.reply(.conflict(answer.integer(0) ?? 0)))
-    case .lockLost where hasCheckedFormerLock: return giveUp(.reply(.lockLost))
-    case .lockLost:
-      return checkFormerLock(answer, token: request.condition.token) { work, expiry in
-        expiry == nil ? work.giveUp(.reply(.lockLost)) : work.readSession(heldUntil: expiry)
-      }
+    case .lockLost: return giveUp(.reply(.lockLost))
     case .limit, .taken, .more, .epoch, .wait: return .unexpected
     }
   }
@@ -289,7 +284,7 @@ struct SessionRegenerate: Procedure {
   /// have been interrupted, so the steps after its commit are repeated.
   private mutating func unlessRepeated(then next: @escaping Next) -> SessionStep {
     let fields = ["nonce", "next", "grace"].map { bytes($0) }
-    return send([.command("HMGET", movable: [keys.session(followed.stored)], fields)]) {
+    return send([.command("HMGET", [keys.session(followed.stored)] + fields)]) {
       work, replies in
       guard let found = replies[0].elements, found.count == 3, let nonce = found[0].bulk else {
         return next(&work)

@@ -17,17 +17,11 @@ extension SessionSet {
 
   mutating func begin() -> SessionStep {
     guard baseVersion == nil else { return checkVersion() }
-    return readLayoutIfNeeded { work in
-      let (key, field) = (work.keys.session(work.followed.stored), bytes("version"))
-      let call: RedisCall =
-        work.flow.epochs.global.layout == .braces
-        ? .command("HGET", [key, field]) : .command("HGET", movable: [key], [field])
-      // Zero is a safe lower bound: it only makes a retry more likely to be uncertain.
-      return work.readEpochsIfNeeded(of: work.flow.epochs.user, along: [call.optional]) {
-        work, replies in
-        work.baseVersion = replies[0].clampedInteger ?? 0
-        return work.write(heldUntil: nil)
-      }
+    let call = RedisCall.command("HGET", [keys.session(followed.stored), bytes("version")])
+    // Zero is a safe lower bound: it only makes a retry more likely to be uncertain.
+    return readEpochsIfNeeded(of: flow.epochs.user, along: [call.optional]) { work, replies in
+      work.baseVersion = replies[0].clampedInteger ?? 0
+      return work.write()
     }
   }
 
@@ -36,11 +30,11 @@ extension SessionSet {
     checkedChangeCount = context.reads?.changeCount
     required?.isRejected = false
     let now = flow.nowMilliseconds
-    guard let required, required.mayBeDiscarded(at: now) else { return write(heldUntil: nil) }
+    guard let required, required.mayBeDiscarded(at: now) else { return write() }
     return readCurrent { work, answer in
       let hasNumber = answer.word == .ok && answer.integer(0) == required.number
       work.required?.isRejected = !hasNumber || required.isReused(by: answer.bytes(1), at: now)
-      return work.write(heldUntil: nil)
+      return work.write()
     }
   }
 
@@ -50,30 +44,22 @@ extension SessionSet {
       { RedisCall(SessionScript.current, [key], $0.arguments, .read) }, then: next)
   }
 
-  private mutating func write(heldUntil: [UInt8]?) -> SessionStep {
+  private mutating func write() -> SessionStep {
     let names = [keys.session(followed.stored), keys.lock(followed.stored)]
-    var arguments = [
+    let arguments = [
       nonce, data.bytes, data.expandedBytes.map { bytes($0) } ?? [],
       required?.argument ?? [], token, flag(!slides), context.slidingPercent,
       mayHaveWritten ? bytes(baseVersion ?? 0) : [],
     ]
-    if let heldUntil {
-      arguments.append(heldUntil)
-      // The script cannot release the lock of the session's former id, which is in another hash
-      // slot.
-      lockRelease?.isExecuted = false
-    }
     let script = lockRelease == nil ? SessionScript.set : SessionScript.setAndUnlock
-    return runWithEpochs { [arguments] in
+    return runWithEpochs {
       RedisCall(script, names, $0.arguments + arguments)
     } then: {
-      $0.scriptAnswered($1, hasCheckedFormerLock: heldUntil != nil)
+      $0.scriptAnswered($1)
     }
   }
 
-  private mutating func scriptAnswered(_ answer: ScriptAnswer, hasCheckedFormerLock: Bool)
-    -> SessionStep
-  {
+  private mutating func scriptAnswered(_ answer: ScriptAnswer) -> SessionStep {
     switch answer.word {
     case .ok:
       learn(answer)
@@ -95,11 +81,7 @@ extension SessionSet {
       (mayHaveWritten, writtenVersion) = (false, nil)
       guard let backoff = merge.backoffMilliseconds(nonce: nonce) else { return readForMerge() }
       return pause(milliseconds: backoff) { $0.readForMerge() }
-    case .lockLost where hasCheckedFormerLock: return .reply(.lockLost)
-    case .lockLost:
-      return checkFormerLock(answer, token: token) { work, expiry in
-        expiry == nil ? .reply(.lockLost) : work.write(heldUntil: expiry)
-      }
+    case .lockLost: return .reply(.lockLost)
     case .mismatch, .limit, .taken, .epoch, .wait: return .unexpected
     }
   }
@@ -118,7 +100,7 @@ extension SessionSet {
     case .write(let merged):
       (data, digest, baseVersion) = (merged, merged.digest, current)
       required = RequiredVersion(current, data: found, context, at: flow.nowMilliseconds)
-      return write(heldUntil: nil)
+      return write()
     case .refused(let refusal): return .reply(.error(refusal.text))
     case .tooManyMembers: return .reply(.tooManyMembers(current))
     case .unmergeable, nil: return .reply(.conflict(current))

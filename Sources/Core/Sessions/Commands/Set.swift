@@ -100,7 +100,7 @@ struct SessionSet: Procedure {
     if required?.mayBeDiscarded(at: now) == true { return runScript(now) }
     guard context.pendingEpochs.isEmpty else { return runScript(now) }
     let global = flow.epochs.global
-    guard followed.hops == 0, let known, let content = known.content, global.layout == .braces
+    guard followed.hops == 0, let known, let content = known.content
     else { return runScript(now) }
     if content.digest == digest, token.isEmpty {
       let read = PlainRead(

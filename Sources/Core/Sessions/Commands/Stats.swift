@@ -101,31 +101,30 @@ struct ActiveCount: Procedure {
 
   private mutating func count(in namespaces: [Namespace]) -> SessionStep {
     let crowded = RedisCall.command("ZRANGE", [keys.crowded, bytes(0), bytes(9)])
-    // This also detects the key format if it is still unknown.
-    let layout = RedisCall.command("GET", movable: [keys.layout])
-    let calls = [crowded] + namespaces.map(context.countingActive) + [layout]
+    let calls = [crowded] + namespaces.map(context.countingActive)
     return readEpochs(of: nil, along: calls) { work, replies in
-      let counts = replies.dropFirst().dropLast().compactMap { ScriptAnswer($0)?.integer(0) }
+      let counts = replies.dropFirst().compactMap { ScriptAnswer($0)?.integer(0) }
       guard counts.count == namespaces.count else { return .unexpected }
       let users = (replies[0].elements ?? []).prefix(10).compactMap(\.bulk)
         .filter { namespaces.contains(Namespace(ofUser: $0)) }
       let sizes = users.map {
-        RedisCall.command("ZCARD", movable: [work.keys.index(ofUser: $0)]).optional
+        RedisCall.command("ZCARD", [work.keys.index(ofUser: $0)]).optional
       }
       return work.send(sizes) { work, sizes in
         let indexes = zip(users, sizes).map { (user: $0, size: $1.clampedInteger ?? 0) }
         return work.findLargest(in: indexes.sorted { $0.size > $1.size }[...], above: 0) {
-          .reply($0.result(Array(zip(namespaces, counts)), most: $1, layout: replies.last ?? .null))
+          .reply($0.result(Array(zip(namespaces, counts)), most: $1))
         }
       }
     }
   }
 
   private func result(
-    _ counts: [(namespace: Namespace, active: Int64)], most: Int64, layout: RESPValue
+    _ counts: [(namespace: Namespace, active: Int64)], most: Int64
   ) -> SessionReply {
     let total: Int64 = counts.reduce(0) { $0.addingClamped($1.active) }
     let largest: RESPValue = most >= StatisticsScript.crowdedFrom ? .integer(most) : .null
+    let layout = RESPValue.text(KeyLayout.braces.rawValue)
     let fields = [("active", .integer(total)), ("largest_user", largest), ("layout", layout)]
     guard namespace == nil else { return .map(fields) }
     let named = counts.filter { $0.namespace.isNamed && $0.active > 0 }
@@ -220,7 +219,7 @@ struct SessionDurations: ScanningProcedure {
   /// A user's session counts if it has that user's epoch.
   private mutating func count(_ sessions: [ScriptAnswer]) -> SessionStep {
     let users = sessions.compactMap { $0.bytes(1) }
-    let calls = users.map { RedisCall.command("GET", movable: [keys.epoch(ofUser: $0)]).optional }
+    let calls = users.map { RedisCall.command("GET", [keys.epoch(ofUser: $0)]).optional }
     return send(calls) { work, replies in
       var epochs = replies[...]
       for session in sessions {

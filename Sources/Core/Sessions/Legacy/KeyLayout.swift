@@ -2,19 +2,23 @@
 
 /// The key format of a Redis, as stored in `sessions:layout`.
 ///
-/// Earlier releases use key format 1, without hash tags, and cannot find keys in format 2. A Redis
-/// with their sessions therefore keeps format 1 until an operator runs `SESSION.SWEEP UPGRADE`.
+/// Commands know only key format 2, so they wait while ``LayoutUpgrade`` converts format 1.
 enum KeyLayout: String, Sendable {
-  /// Key format 1.
+  /// Key format 1, without hash tags.
   case former
-  /// A key is converted when it is used, or when `SESSION.SWEEP UPGRADE` reaches it.
+  /// A conversion has begun. A daemon of 1.3 then renames each key that it uses.
   case moving
   /// Key format 2, with hash tags.
   case braces
 }
 
 extension SessionKeys {
-  /// A lock's name in key format 1. Lock redirects use it, because earlier releases read them too.
+  /// What surrounds the id or the user in the names that differ between the formats.
+  private static let renamedKinds: [(head: String, tail: String)] = [
+    ("session:", ""), ("lock:session:", ""), ("user:", ":sessions"), ("user:", ":epoch"),
+  ]
+
+  /// A lock's name in key format 1, which the redirects of both formats contain.
   func legacyLock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:", stored) }
 
   /// The stored id in such a lock name.
@@ -23,27 +27,19 @@ extension SessionKeys {
   /// A user's session index in key format 1. Returns nil for a name in braces, because that key
   /// is another user's index in key format 2, and in a cluster.
   func legacyIndex(ofUser user: [UInt8]) -> [UInt8]? {
-    let index = key("user:", user, ":sessions")
-    return isCluster || braced(index) == nil ? nil : index
+    isCluster || Self.isInBraces(user) ? nil : key("user:", user, ":sessions")
   }
 
-  /// Converts a key name from format 1 to format 2. Returns nil for any other key.
-  func braced(_ former: [UInt8]) -> [UInt8]? {
-    let kinds = [
-      ("session:", ""), ("lock:session:", ""), ("user:", ":sessions"), ("user:", ":epoch"),
-    ]
-    for (first, last) in kinds {
-      guard let name = name(in: former, first, last) else { continue }
-      let isBraced = name.first == UInt8(ascii: "{") && name.last == UInt8(ascii: "}")
-      return isBraced ? nil : key(first + "{", name, "}" + last)
+  /// Splits a name of key format 1 around its id or user. Returns nil for any other key.
+  func parts(ofLegacyKey key: [UInt8]) -> [[UInt8]]? {
+    for (head, tail) in Self.renamedKinds {
+      guard let name = name(in: key, head, tail) else { continue }
+      return Self.isInBraces(name) ? nil : [bytes(head), name, bytes(tail)]
     }
     return nil
   }
-}
 
-extension GlobalEpoch {
-  /// Adapts a single call to the key format of this Redis.
-  func adapt(_ call: RedisCall, _ keys: SessionKeys) -> RedisCall {
-    layout == .braces || keys.isCluster ? call : call.inTransition(keys)
+  private static func isInBraces(_ name: [UInt8]) -> Bool {
+    name.first == UInt8(ascii: "{") && name.last == UInt8(ascii: "}")
   }
 }

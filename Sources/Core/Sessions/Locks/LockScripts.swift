@@ -43,7 +43,7 @@ enum LockScript {
   /// a new grant the session's version. `NONE` adds the holder's TTL, and 1 if it yielded. `MOVED`
   /// means that the id has expired.
   static let change = Script(
-    movable: "lock",
+    "lock",
     """
     local call, key, wanted, session = redis.call, unpack(KEYS)
     local token, secret, ms, least, waits, isLate = unpack(ARGV)
@@ -92,7 +92,7 @@ enum LockScript {
   /// Extends the lock `KEYS[1]`. `ARGV`: its token, the TTL in ms. Returns 1, or 0 if it is not
   /// held.
   static let extend = Script(
-    movable: "extend",
+    "extend",
     "local call, key, ms = redis.call, KEYS[1], ARGV[2]\n" + follow + """
       if held ~= ARGV[1] then return {'OK', 0} end
       call('PEXPIRE', key, ms)

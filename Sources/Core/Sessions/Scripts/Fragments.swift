@@ -102,15 +102,6 @@ enum Fragment {
   /// Ends a script that would change a frozen session.
   static let thawed = "if \(isFrozen) then return {'WAIT'} end\n"
 
-  /// Ends a script whose `token` no longer holds the lock. The first refusal names the session's
-  /// previous id, and `heldUntil` is the result of ``Procedure/checkFormerLock(_:token:then:)``.
-  /// A holder of the lock `KEYS[2]` takes precedence over a lock under the previous id.
-  static let lockLost = """
-    if (call('GET', KEYS[2]) or ''):match('^%x+:%d+$') then return {'LOCKLOST'} end
-    if not heldUntil then return {'LOCKLOST', call('HGET', key, 'former')} end
-    if now >= tonumber(heldUntil) then return {'LOCKLOST'} end
-    """
-
   /// Ends a script unless `expected` is empty or equals `version`.
   ///
   /// A negated `expected` is a version that a failover discarded. The session's version is raised

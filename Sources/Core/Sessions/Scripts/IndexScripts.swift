@@ -9,7 +9,7 @@ enum IndexScript {
 
   /// Makes the entry `ARGV[1]` last for at least `ARGV[2]` ms. `KEYS`: the index and the epoch.
   static let reserve = Script(
-    movable: "reserve",
+    "reserve",
     Fragment.clock + """
       local score, left = call('ZSCORE', key, ARGV[1]), ARGV[2] + \(marginMilliseconds)
       -- An existing entry needs no memory. After a ZREM, Redis allows the ZADD at maxmemory.
@@ -23,7 +23,7 @@ enum IndexScript {
   /// old handle. `KEYS`: the index and that alias. If `ARGV[3]` is 0, it does nothing while Redis
   /// rejects all writes.
   static let rename = Script(
-    movable: "rename",
+    "rename",
     """
     local call, key, old, new = redis.call, KEYS[1], ARGV[1], ARGV[2]
     -- After a ZREM, Redis allows the rest at maxmemory.

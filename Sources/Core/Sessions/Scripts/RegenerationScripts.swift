@@ -18,14 +18,14 @@ enum RegenerationScript {
   /// Reads the session and its lock for ``SessionCopy``. `ARGV`: the epochs, the client's address,
   /// the required version and token, and whether to freeze the session briefly.
   static let read = Script(
-    movable: "read",
+    "read",
     Fragment.load + Fragment.bound + stamp + Fragment.requireLive + """
-      local address, expected, token, freezes, heldUntil = unpack(ARGV, 3)
+      local address, expected, token, freezes = unpack(ARGV, 3)
       if address ~= '' and s.mode == 'ENFORCE' and not bound(s, address) then
         return {'MISMATCH'}
       end
       local lock, version = call('GET', KEYS[2]), tonumber(s.version)
-      if token ~= '' and lock ~= token then \(Fragment.lockLost) end
+      if token ~= '' and lock ~= token then return {'LOCKLOST'} end
       \(Fragment.requireVersion)
       if freezes == '1' then
         call('HDEL', key, '')
@@ -43,7 +43,7 @@ enum RegenerationScript {
   /// Writes the copy under the new id. `ARGV`: whether clients may already know that id, the
   /// expiry, the lock and its TTL, then fields and values.
   static let copy = Script(
-    movable: "copy",
+    "copy",
     """
     local call, key = redis.call, KEYS[1]
     if ARGV[1] == '1' and call('EXISTS', key) == 1 then return {'OK'} end
@@ -59,7 +59,7 @@ enum RegenerationScript {
   /// Returns `TAKEN` if the id is or was another session's. Otherwise returns the copy's stamp,
   /// after `CONFLICT` if another run of the command has changed the copy.
   static let claim = Script(
-    movable: "claimid",
+    "claimid",
     "local call, key = redis.call, KEYS[1]\n" + stamp + """
       local made, draft, expected, mayBeKnown, expiry, lock, lockLeft = unpack(ARGV, 1, 7)
       if call('EXISTS', key) == 1 then
@@ -85,7 +85,7 @@ enum RegenerationScript {
   /// Deletes a copy and its lock if the run `ARGV[1]` was the last to ``claim`` it. Returns `TAKEN`
   /// if the key holds anything else.
   static let release = Script(
-    movable: "releaseid",
+    "releaseid",
     """
     local call, key = redis.call, KEYS[1]
     local writer = (call('HGET', key, 'draft') or ''):match('^%x+')
@@ -100,7 +100,7 @@ enum RegenerationScript {
   /// period, the tombstone's TTL, the new lock, the new index entry if the user stays the same,
   /// and the event.
   static let commit = Script(
-    movable: "commit",
+    "commit",
     Fragment.clock + Fragment.tombstone + stamp + """
       local nonce, expected, lockEnds, sealed, grace, tomb, newLock, entry, event = unpack(ARGV)
       if call('HGET', key, 'nonce') == nonce then return {'OK'} end

@@ -13,23 +13,9 @@ public final class Script: Sendable, Hashable {
   /// The encoded arguments `EVALSHA` and the digest.
   public let call: [UInt8]
 
-  /// The variant for a Redis that may have key format 1. Nil if the keys are the same in both
-  /// formats.
-  public let inTransition: Script?
-
   /// Creates a script from its source.
-  public convenience init(_ name: String, _ source: String) {
-    self.init(name, source, inTransition: nil)
-  }
-
-  /// A script whose keys have different names in key format 1.
-  convenience init(movable name: String, _ source: String) {
-    self.init(name, source, inTransition: Script(name, LayoutScript.transition + source))
-  }
-
-  private init(_ name: String, _ source: String, inTransition: Script?) {
+  public init(_ name: String, _ source: String) {
     self.name = name
-    self.inTransition = inTransition
     self.source = source
     digest = Array(source.utf8).withUnsafeBytes { Self.digest(of: $0) }
     var call: [UInt8] = []

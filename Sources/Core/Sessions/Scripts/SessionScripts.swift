@@ -14,7 +14,7 @@ enum SessionScript {
   ///
   /// The optional marker `KEYS[2]` keeps the id from being used again after the session has ended.
   static let create = Script(
-    movable: "create",
+    "create",
     Fragment.clock + """
       local global, epoch, idle, life, nonce, user = unpack(ARGV, 1, 6)
       local made = now
@@ -44,7 +44,7 @@ enum SessionScript {
   /// because no client knows the id yet. `ARGV`: the idle timeout, the current time, the absolute
   /// deadline, the data, then other fields and values.
   static let createAnonymous = Script(
-    movable: "visit",
+    "visit",
     """
     local call, key, idle, now = redis.call, KEYS[1], ARGV[1], ARGV[2]
     call('HSET', key, 'created', now, 'seen', now, 'version', '1', 'idle', idle,
@@ -53,7 +53,7 @@ enum SessionScript {
     """)
 
   /// Deletes a session that no client knows, and its lock.
-  static let discard = Script(movable: "discard", "redis.call('DEL', unpack(KEYS)) return {'OK'}")
+  static let discard = Script("discard", "redis.call('DEL', unpack(KEYS)) return {'OK'}")
 
   static let anyAddress = "*"
 
@@ -62,7 +62,7 @@ enum SessionScript {
   /// `data` or `full`. An optional last argument is the interval of `SLIDE` in ms. The address
   /// ``anyAddress`` matches every binding. For a regenerated id, it also returns the change's age.
   static let get = Script(
-    movable: "get",
+    "get",
     Fragment.load + Fragment.touch + Fragment.bound + """
       local s, refusal = load(call)
       if refusal then
@@ -88,14 +88,14 @@ enum SessionScript {
   /// Returns the version, the data and its uncompressed size for a merge. Like a write, it ignores
   /// the session's binding.
   static let current = Script(
-    movable: "current",
+    "current",
     Fragment.load + Fragment.requireLive
       + "return {'OK', tonumber(s.version), unpack(call('HMGET', key, 'data', 'size'))}")
 
   /// Sets the lifetimes and `META`; an empty argument changes nothing. Returns the TTL, whether the
   /// address matches, the user and the absolute deadline.
   static let change = Script(
-    movable: "change",
+    "change",
     Fragment.load + Fragment.touch + Fragment.bound + Fragment.requireLive + Fragment.thawed + """
       local address, ip, idle, life, meta = unpack(ARGV, 3)
       local fits = bound(s, address) and 1 or 0
@@ -190,11 +190,11 @@ enum SessionScript {
   ///
   /// A retry passes `base`, a version from before its first attempt. If more than eight writes have
   /// followed that version, its nonce may have been overwritten, and it returns `MORE`.
-  static let set = Script(movable: "set", setting(andFinally: ""))
+  static let set = Script("set", setting(andFinally: ""))
 
   /// ``set``, which also releases the lock if it succeeds.
   static let setAndUnlock = Script(
-    movable: "set",
+    "set",
     setting(
       andFinally:
         "if call('GET', KEYS[2]) == token then \(LockScript.freeing("KEYS[2]", token: "token")) end"
@@ -202,7 +202,7 @@ enum SessionScript {
 
   private static func setting(andFinally last: String) -> String {
     Fragment.load + Fragment.touch + Fragment.written + """
-      local nonce, data, size, expected, token, keep, percent, base, heldUntil = unpack(ARGV, 3)
+      local nonce, data, size, expected, token, keep, percent, base = unpack(ARGV, 3)
       local s, refusal = load(call)
       -- The script `write` also writes to a session that an epoch has ended: that counts for
       -- nothing.
@@ -217,7 +217,7 @@ enum SessionScript {
       if refusal then return refusal end
 
       """ + Fragment.thawed + """
-        if token ~= '' and call('GET', KEYS[2]) ~= token then \(Fragment.lockLost) end
+        if token ~= '' and call('GET', KEYS[2]) ~= token then return {'LOCKLOST'} end
         local version = tonumber(s.version)
         \(Fragment.requireVersion)
         local was = call('HMGET', key, 'data', 'size', 'writes')
@@ -242,7 +242,7 @@ enum SessionScript {
   /// Returns `OK` if this nonce revoked a live session. `ARGV`: the nonce, the tombstone's TTL and
   /// the event.
   static let destroy = Script(
-    movable: "destroy",
+    "destroy",
     Fragment.load + Fragment.tombstone + """
       local s, refusal = load(call)
       if not refusal then
@@ -254,7 +254,7 @@ enum SessionScript {
 
   /// Empty arguments unbind.
   static let bind = Script(
-    movable: "bind",
+    "bind",
     Fragment.load + Fragment.requireLive + Fragment.thawed + """
       if ARGV[3] == '' then
         call('HDEL', key, 'network', 'bits', 'mode', 'bind')
@@ -269,7 +269,7 @@ enum SessionScript {
   /// Checks for a live session of the user `ARGV[3]`. Returns the times of its creation and last
   /// use; with `ARGV[4]`, also its TTL, address and `META`.
   static let peek = Script(
-    movable: "peek",
+    "peek",
     Fragment.load + """
       local s, refusal = load(redis.pcall)
       if s.gone == 'regenerated' then return {'NONE', s.gone, call('HGET', key, 'next')} end
@@ -286,7 +286,7 @@ enum SessionScript {
   /// (empty for any), the reason, the tombstone's TTL, the nonce, an epoch whose sessions are
   /// spared, and the event. Returns `lived`, `spared`, or the reason why it had already ended.
   static let end = Script(
-    movable: "end",
+    "end",
     Fragment.load + Fragment.tombstone + """
       local user, why, tomb, nonce, spared, event = unpack(ARGV, 3)
       local s, refusal = load(redis.pcall)
@@ -302,7 +302,7 @@ enum SessionScript {
   /// epoch. A session stores only one upcoming epoch, so concurrent logouts that spare it all get
   /// the first one's, unless `ARGV[5]` forces a replacement.
   static let keep = Script(
-    movable: "keep",
+    "keep",
     Fragment.load + Fragment.requireLive + Fragment.thawed + """
       if s.user ~= ARGV[3] then return {'NONE'} end
       call('HDEL', key, '')
@@ -315,7 +315,7 @@ enum SessionScript {
 
   /// Returns how long a session has been in use, its user and its epoch.
   static let duration = Script(
-    movable: "duration",
+    "duration",
     Fragment.load + """
       local s, refusal = load(redis.pcall)
       if refusal and refusal[1] ~= 'EPOCH' or global ~= '' and s.all ~= global then

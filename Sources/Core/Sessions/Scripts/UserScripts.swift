@@ -4,7 +4,7 @@ enum UserScript {
   /// Returns the epoch `KEYS[1]`, and extends it to outlast the new session. `ARGV`: an epoch for a
   /// user who has none, the session's lifetime, and whether to write even at `maxmemory`.
   static let epoch = Script(
-    movable: "epoch",
+    "epoch",
     """
     local call, key = redis.call, KEYS[1]
     if ARGV[3] == '1' and call('EXISTS', key) == 0 then call('DEL', key) end
@@ -22,7 +22,7 @@ enum UserScript {
   /// among its first ``legacyEntriesMax`` entries count, because an unread entry must never cause
   /// an eviction.
   static let addToIndex = Script(
-    movable: "enrol",
+    "enrol",
     Fragment.clock + """
       local member, absolute, former, dropped, room, mode, skips = unpack(ARGV)
       -- First what a Redis allows whose memory is full: the session is there already.
@@ -66,7 +66,7 @@ enum UserScript {
   /// marked or gone itself: two logins never evict each other. The entries stay in the index until
   /// their sessions are revoked, so the next login completes an interrupted eviction.
   static let claim = Script(
-    movable: "claim",
+    "claim",
     """
     local call, index, marks = redis.call, unpack(KEYS)
     if not call('ZSCORE', index, ARGV[1]) or call('SISMEMBER', marks, ARGV[1]) == 1 then
@@ -84,7 +84,7 @@ enum UserScript {
 
   /// Removes entries. `ARGV`: each entry, and the score that it must still have or an empty string.
   static let drop = Script(
-    movable: "drop",
+    "drop",
     """
     for i = 1, #ARGV, 2 do
       if ARGV[i + 1] == '' or redis.call('ZSCORE', KEYS[1], ARGV[i]) == ARGV[i + 1] then
@@ -97,7 +97,7 @@ enum UserScript {
   /// Returns a page of an index and the next cursor. `ARGV`: the first score, the number of entries
   /// with that score to skip, and the page size.
   static let page = Script(
-    movable: "page",
+    "page",
     """
     if redis.call('TYPE', KEYS[1]).ok ~= 'zset' then return {'OK', {}} end
     local last, same, count = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
@@ -112,7 +112,7 @@ enum UserScript {
   /// Searches one page from the cursor `ARGV[2]` for the handle `ARGV[1]`. Returns the matching
   /// entry and the next cursor. The handles must equal those of ``IndexMember/handle(of:)``.
   static let find = Script(
-    movable: "find",
+    "find",
     """
     if redis.call('TYPE', KEYS[1]).ok ~= 'zset' then return {'OK', {}, '0'} end
     local cursor, page = unpack(redis.call('ZSCAN', KEYS[1], ARGV[2], 'COUNT', 250))
@@ -133,7 +133,7 @@ enum UserScript {
   /// or an empty string, the result's TTL, an entry that does not count and the event.
   /// Returns both epochs, the first entries, and the number of entries.
   static let logoutAll = Script(
-    movable: "logoutall",
+    "logoutall",
     """
     local call, index, epoch, once, marker = redis.call, unpack(KEYS)
     local done = call('GET', once)
@@ -176,7 +176,7 @@ enum UserScript {
   /// lost, it replaces any other epoch in `KEYS[1]`, to revoke the sessions that were imported in
   /// the meantime, and the event `ARGV[2]` is published.
   static let markAgain = Script(
-    movable: "markagain",
+    "markagain",
     """
     local call, epoch, marker = redis.call, unpack(KEYS)
     \(Fragment.allowingSet("marker"))
@@ -192,7 +192,7 @@ enum UserScript {
   /// also revokes sessions created in the meantime. Only for the global epoch can `ARGV[1]` be
   /// empty. `ARGV[3]` is a new TTL or empty, and `ARGV[4]` an optional event.
   static let logoutAgain = Script(
-    movable: "logoutagain",
+    "logoutagain",
     """
     local call, key = redis.call, KEYS[1]
     if (call('GET', key) or '') ~= ARGV[1] then return {'OK'} end

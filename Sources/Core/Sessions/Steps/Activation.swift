@@ -65,11 +65,9 @@ extension Procedure {
   private static var namespacesMax: Int { 1000 }
 
   /// Passes the namespaces that may have live sessions, or only the unnamed one if that read fails.
-  mutating func listNamespaces(
-    along calls: [RedisCall] = [], then next: @escaping Then<[Namespace]>
-  ) -> SessionStep {
+  mutating func listNamespaces(then next: @escaping Then<[Namespace]>) -> SessionStep {
     let range = [keys.namespaces, bytes(-Self.namespacesMax), bytes(-1)]
-    return send(calls + [.command("ZRANGE", range).optional]) { work, replies in
+    return send([.command("ZRANGE", range).optional]) { work, replies in
       let names = (replies.last?.elements ?? []).prefix(Self.namespacesMax).compactMap(\.bulk)
       return next(&work, [.unnamed] + names.compactMap { Namespace($0) })
     }

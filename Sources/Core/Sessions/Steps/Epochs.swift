@@ -45,18 +45,10 @@ struct Epochs: Sendable {
   /// Discards the values, because a new master may have different ones.
   mutating func forget() { self = Epochs(user: user) }
 
-  /// Reads the user's epoch in key format 2. `withGlobal` adds the global epoch and the key format.
+  /// Reads the user's epoch. `withGlobal` adds the global epoch.
   func call(_ keys: SessionKeys, withGlobal: Bool = true) -> RedisCall {
-    let names =
-      (user.map { [keys.epoch(ofUser: $0)] } ?? [])
-      + (withGlobal ? [keys.globalEpoch, keys.layout] : [])
-    return .multiGet(names)
-  }
-
-  /// The same read for either key format. The concatenated replies equal the reply to that call.
-  func calls(_ keys: SessionKeys) -> [RedisCall] {
-    guard let user, global.layout != .braces else { return [call(keys)] }
-    return [.command("MGET", movable: [keys.epoch(ofUser: user)]), Epochs().call(keys)]
+    .multiGet(
+      (user.map { [keys.epoch(ofUser: $0)] } ?? []) + (withGlobal ? [keys.globalEpoch] : []))
   }
 
   /// Handles the reply to ``call(_:withGlobal:)``. Returns false if it is malformed.
@@ -64,13 +56,11 @@ struct Epochs: Sendable {
     -> Bool
   {
     guard var values = reply.elements?.map(\.bulk)[...],
-      values.count == (user == nil ? 0 : 1) + (withGlobal ? 2 : 0)
+      values.count == (user == nil ? 0 : 1) + (withGlobal ? 1 : 0)
     else { return false }
     if user != nil { ofUser = values.removeFirst() ?? [] }
     if withGlobal {
-      global = GlobalEpoch(
-        value: values.removeFirst(), layout: values.removeFirst(),
-        sentMilliseconds: sentMilliseconds)
+      global = GlobalEpoch(value: values.removeFirst(), sentMilliseconds: sentMilliseconds)
     }
     return true
   }
@@ -88,17 +78,15 @@ extension Procedure {
     of user: [UInt8]?, along calls: [RedisCall] = [], then next: @escaping Then<[RESPValue]>
   ) -> SessionStep {
     (flow.epochs.user, flow.epochs.ofUser, flow.epochs.storedOfUser) = (user, nil, nil)
-    let (sent, reads) = (flow.nowMilliseconds, flow.epochs.calls(keys))
-    let count = reads.count
-    return send(reads + calls) { work, replies in
-      let values = RESPValue.array(replies.prefix(count).flatMap { $0.elements ?? [] })
-      guard work.flow.epochs.receive(values, sentMilliseconds: sent) else { return .unexpected }
+    let sent = flow.nowMilliseconds
+    return send([flow.epochs.call(keys)] + calls) { work, replies in
+      guard work.flow.epochs.receive(replies[0], sentMilliseconds: sent) else { return .unexpected }
       let pending = work.context.pendingEpochs
       if !pending.isEmpty {
         let session = work.target?.stored
         pending.apply(to: &work.flow.epochs, session: session)
       }
-      return next(&work, Array(replies.dropFirst(count)))
+      return next(&work, Array(replies.dropFirst()))
     }
   }
 
@@ -116,12 +104,6 @@ extension Procedure {
   ) -> SessionStep {
     flow.epochs.user == user && flow.epochs.isKnown(at: flow.nowMilliseconds)
       ? send(calls, then: next) : readEpochs(of: user, along: calls, then: next)
-  }
-
-  /// For commands that need no epoch, so that a host with only such commands learns the key format
-  /// too.
-  mutating func readLayoutIfNeeded(then next: @escaping Next) -> SessionStep {
-    flow.epochs.global.layout == .braces ? next(&self) : readEpochsIfNeeded(of: nil, then: next)
   }
 
   /// Passes whether the global epoch in ``Flow/epochs`` is current, and corrects it otherwise.

@@ -51,7 +51,7 @@ extension Procedure {
     _ stored: [UInt8], madeBy fingerprint: [UInt8], then next: @escaping Next
   ) -> SessionStep {
     let fields = ["made", "draft", "user"].map { bytes($0) }
-    return send([.command("HMGET", movable: [keys.session(stored)], fields)]) { work, replies in
+    return send([.command("HMGET", [keys.session(stored)] + fields)]) { work, replies in
       guard let found = replies[0].elements?.map(\.bulk), found.count == 3, found[0] == fingerprint,
         let run = found[1]?.prefix(while: { $0 != UInt8(ascii: ":") })
       else { return next(&work) }

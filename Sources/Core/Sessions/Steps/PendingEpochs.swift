@@ -143,7 +143,7 @@ extension Procedure {
     notIn earlier: Set<[UInt8]>, at key: [UInt8], then next: @escaping Next
   ) -> SessionStep {
     guard !earlier.isEmpty else { return next(&self) }
-    return send([.command("GET", movable: [key])]) { work, replies in
+    return send([.command("GET", [key])]) { work, replies in
       earlier.contains(replies[0].bulk ?? []) ? .contended : next(&work)
     }
   }

@@ -61,7 +61,7 @@ struct PlainRead: Sendable {
 
   /// The epochs that were read, for a script that follows.
   var epochs: Epochs {
-    let isRead = repliesCount == query.leadCount && globalEpoch.layout == .braces
+    let isRead = repliesCount == query.leadCount
     return Epochs(user: query.expectedUser, ofUser: isRead ? epoch : nil, global: globalEpoch)
   }
 
@@ -91,21 +91,19 @@ struct PlainRead: Sendable {
       epoch = reply.bulk
       return
     }
-    guard let values = reply.elements, values.count == (query.expectedUser == nil ? 2 : 3) else {
+    guard let values = reply.elements, values.count == (query.expectedUser == nil ? 1 : 2) else {
       session = .inconclusive
       return
     }
     if query.expectedUser != nil { epoch = values[0].bulk }
-    globalEpoch = GlobalEpoch(
-      value: values[values.count - 2].bulk, layout: values[values.count - 1].bulk,
-      sentMilliseconds: beganMilliseconds)
+    globalEpoch = GlobalEpoch(value: values.last?.bulk, sentMilliseconds: beganMilliseconds)
   }
 
   private func outcome(ttl: Int64) -> Outcome {
     switch session {
     case .inconclusive: return .inconclusive
-    // A tombstone has none of these fields either, and the session may be in key format 1.
-    case .empty: return ttl == -2 && globalEpoch.layout == .braces ? .missing : .inconclusive
+    // A tombstone has none of these fields either.
+    case .empty: return ttl == -2 ? .missing : .inconclusive
     case .record(let record):
       guard ttl > 0, isExpiryCurrent(record, ttl), matchesGlobalEpoch(record) else {
         return .inconclusive

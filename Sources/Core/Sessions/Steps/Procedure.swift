@@ -63,7 +63,7 @@ extension Procedure {
 
   /// Pipelines calls. An optional call that fails gets a null reply.
   mutating func send(_ calls: [RedisCall], then next: @escaping Then<[RESPValue]>) -> SessionStep {
-    flow.batch = Batch(calls.map { flow.epochs.global.adapt($0, keys) })
+    flow.batch = Batch(calls)
     flow.next = next
     if calls.contains(where: \.isWrite) { flow.hasWrites = true }
     return proceed()

@@ -91,8 +91,8 @@ struct ReadQuery: Sendable {
   private static let lastUseFields = fields("seen")
   private static let pttl = Array("*2\r\n$4\r\nPTTL\r\n".utf8)
   private static let get = Array("*2\r\n$3\r\nGET\r\n".utf8)
-  private static let mget = [2, 3, 4].map { Array("*\($0)\r\n$4\r\nMGET\r\n".utf8) }
-  private static let headsBytesMax = pttl.count + mget[2].count
+  private static let mget = [2, 3].map { Array("*\($0)\r\n$4\r\nMGET\r\n".utf8) }
+  private static let headsBytesMax = pttl.count + mget[1].count
 
   private var fields: Fields {
     switch form {
@@ -105,7 +105,7 @@ struct ReadQuery: Sendable {
   /// Pipelines the reads of the fields, the epochs and the TTL.
   func call(_ stored: [UInt8], _ keys: SessionKeys) -> RedisCall {
     let (session, userEpoch, fields) = (keys.sessions, keys.userEpochs, fields)
-    let shared = readsGlobalEpoch ? [keys.globalEpoch, keys.layout] : []
+    let shared = readsGlobalEpoch ? [keys.globalEpoch] : []
     let epochCount = shared.count + (expectedUser == nil ? 0 : 1)
     let keyBytes = 2 * session.byteCount(stored) + userEpoch.byteCount(expectedUser ?? [])
     let heads = fields.hmget.count + fields.names.count + Self.headsBytesMax

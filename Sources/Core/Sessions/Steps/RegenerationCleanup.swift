@@ -25,7 +25,7 @@ struct RegenerationCleanup: Procedure {
   mutating func begin() -> SessionStep {
     guard !hasWon else { return finish() }
     let fields = [bytes("nonce"), bytes("version")]
-    return send([.command("HMGET", movable: [keys.session(former)], fields)]) { work, replies in
+    return send([.command("HMGET", [keys.session(former)] + fields)]) { work, replies in
       let found = (replies[0].elements ?? []).map(\.bulk)
       // If nothing is left of the former id, the copy may be in use.
       if found.first == work.nonce || found.allSatisfy({ $0 == nil }) {

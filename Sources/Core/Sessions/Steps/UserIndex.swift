@@ -298,7 +298,7 @@ extension Procedure {
 
   private func scanning(_ user: [UInt8], from cursor: [UInt8]) -> RedisCall {
     let page = [cursor, bytes("COUNT"), bytes(Fragment.pageEntries)]
-    return .command("ZSCAN", movable: [keys.index(ofUser: user)], page)
+    return .command("ZSCAN", [keys.index(ofUser: user)] + page)
   }
 
   /// Examines a page of the index, and requests the next page in the same round trip.
@@ -314,7 +314,7 @@ extension Procedure {
     let (isComplete, isSampled) = (cursor == bytes(0), examined >= earlier.sampleMax)
     var calls = sessions.map { peeking($0, of: earlier.user, false) }
     if !isComplete {
-      let size = RedisCall.command("ZCARD", movable: [keys.index(ofUser: earlier.user)])
+      let size = RedisCall.command("ZCARD", [keys.index(ofUser: earlier.user)])
       calls.append(isSampled ? size : scanning(earlier.user, from: cursor))
     }
     return send(calls) { work, replies in

@@ -9,14 +9,11 @@ package enum CallRole {
   /// The call counts or reads logins.
   case statistics
   case globalEpochRead
-  /// The call reads the key format, which in a cluster always has this value.
-  case layoutRead(String)
 }
 
 extension SessionKeys {
   /// - Parameter key: The call's first key, if it has any.
   package func role(of call: RedisCall, key: [UInt8]?) -> CallRole {
-    if !call.isWrite, key == layout { return .layoutRead(KeyLayout.braces.rawValue) }
     if call.isOptional { return .optional }
     if !call.isWrite, call.script == nil, key == globalEpoch { return .globalEpochRead }
     return key.flatMap { name(in: $0, "stats:") } == nil ? .required : .statistics

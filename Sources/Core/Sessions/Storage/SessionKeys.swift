@@ -88,9 +88,9 @@ package struct SessionKeys: Sendable, Equatable {
   package var active: [UInt8] { key("sessions:active", []) }
   /// ``active`` for any namespace. All are in one hash slot with ``namespaces``.
   func active(in namespace: Namespace) -> [UInt8] {
-    guard namespace.isNamed else { return active }
-    return key("sessions:{", Self.hashTag(of: active), "}:active:") + namespace.name
+    namespace.isNamed ? namedActivePrefix + namespace.name : active
   }
+  var namedActivePrefix: [UInt8] { key("sessions:{", Self.hashTag(of: active), "}:active:") }
   /// The named namespaces: a sorted set by the latest expiry of their sessions.
   var namespaces: [UInt8] { key("sessions:{", Self.hashTag(of: active), "}:namespaces") }
   /// The users with the most sessions.

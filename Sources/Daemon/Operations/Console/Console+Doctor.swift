@@ -44,7 +44,6 @@ extension Console {
     }
     let sessions = facts.outage == nil ? await sessionStatistics("ACTIVE", "ALL") : [:]
     facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
-    facts.keyLayout = sessions["layout"]?.text
     if facts.cluster != nil, facts.outage == nil {
       let gateway = daemon.gateway
       let scan = UntaggedIndexScan(prefix: daemon.live.current.gateway.proxy.sessions.prefix)

@@ -64,12 +64,12 @@ extension Sessions {
     static let configuration = CommandConfiguration(
       abstract: "Migrate session keys to the current key format.",
       discussion: """
-        Run this only after every host is upgraded. Afterward, a daemon of an earlier release can \
-        neither find nor revoke sessions. If the migration is interrupted, run it again. Only users \
-        whose names are enclosed in braces are logged out.
+        The daemon also does this by itself, before its first session command. Afterward, a daemon \
+        of release 0.1.0 can neither find nor revoke sessions. If the migration is interrupted, \
+        run it again. Only users whose names are enclosed in braces are logged out.
         """)
 
-    @Flag(help: "Confirm that no host runs an earlier release.") var yes = false
+    @Flag(help: "Confirm that no host runs release 0.1.0.") var yes = false
     @OptionGroup var rate: ScanRate
     @OptionGroup var format: JSONFlag
     @OptionGroup var common: Common
@@ -77,7 +77,7 @@ extension Sessions {
     func validate() throws {
       guard !yes else { return }
       throw ValidationError(
-        "The migration cannot be undone. Add --yes once every host runs this version.")
+        "The migration cannot be undone. Add --yes if no host runs release 0.1.0.")
     }
 
     func run() throws {

@@ -86,8 +86,6 @@ final class CannedMaster {
       for key in arguments.dropFirst() {
         if key == "sessions:epoch" {
           reply.writeNull(.two)
-        } else if key == "sessions:layout" {
-          reply.writeBulk("braces")
         } else {
           reply += Sample.bulk(bodyBytes: bodyBytes)
         }

@@ -107,9 +107,8 @@ enum Sample {
     for _ in ["user", "epoch", "size", "network"] { frame.writeNull(.two) }
     if isFirst {
       for number in ["1797887600000", "7200000", "1797801200000"] { frame.writeBulk(number) }
-      frame.writeArrayHeader(2)
+      frame.writeArrayHeader(1)
       frame.writeNull(.two)
-      frame.writeBulk("braces")
     }
     frame.writeInteger(7_200_000)
     return frame

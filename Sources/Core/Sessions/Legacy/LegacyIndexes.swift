@@ -3,23 +3,33 @@ import RESP
 
 /// A scan of one index for the entries that a revocation applies to.
 struct IndexScan: Sendable {
+  /// Scans an index from the cursor `ARGV[1]` for entries that match `ARGV[2]`. Returns the entries
+  /// and the next cursor. An application's key of the same name counts as empty.
+  static let script = Script(
+    "scanindex",
+    """
+    local call, key = redis.call, KEYS[1]
+    local first = call('TYPE', key).ok == 'zset' and call('ZRANGE', key, 0, 0)[1] or ''
+    if not (first:match('^s:') or first:match('^k%d+:')) then return {'OK', {}, '0'} end
+    local cursor, page = unpack(call('ZSCAN', key, ARGV[1], 'MATCH', ARGV[2], 'COUNT', 250))
+    return {'OK', page, cursor}
+    """)
+
   let index: [UInt8]
-  var script = LegacyScript.scan
   /// Whether native sessions are returned as well as attached keys.
   var includesSessions = false
   fileprivate var cursor = bytes(0)
   fileprivate var pageCount = 0
   fileprivate var entryCount: Int64 = 0
 
-  init(_ index: [UInt8], script: Script = LegacyScript.scan, includesSessions: Bool = false) {
+  init(_ index: [UInt8], includesSessions: Bool = false) {
     self.index = index
-    self.script = script
     self.includesSessions = includesSessions
   }
 
   /// Requests the next page.
   var call: RedisCall {
-    RedisCall(script, [index], [cursor, bytes(includesSessions ? "*" : "k*")], .read)
+    RedisCall(Self.script, [index], [cursor, bytes(includesSessions ? "*" : "k*")], .read)
   }
 
   /// Whether the reply to the first ``call`` leaves open that the index has such entries.
@@ -29,8 +39,8 @@ struct IndexScan: Sendable {
   }
 }
 
-// Key format 1 is read in place. Migrating it would hide it from daemons that still use that
-// format, and would turn reads into writes.
+// Key format 1 kept attached keys in the session index, and those entries are read in place until
+// they expire. Moving one could hide it from another host's logout that is reading both indexes.
 extension Procedure {
   /// Reads that all return 0 if the user has no attached key outside the session index.
   func checkingAttachedKeys(of user: [UInt8]) -> [RedisCall] {
@@ -45,22 +55,9 @@ extension Procedure {
     of user: [UInt8], then next: @escaping Then<[UInt8]?>
   ) -> SessionStep {
     guard let index = keys.legacyIndex(ofUser: user) else { return next(&self, nil) }
-    let layout: [RedisCall] =
-      flow.epochs.global.layout == .braces ? [] : [.command("GET", movable: [keys.layout])]
-    return send(layout + [IndexScan(index).call]) { work, replies in
-      let isInUse = replies.dropLast().first?.text == KeyLayout.former.rawValue
-      return next(&work, !isInUse && IndexScan.mayHaveEntries(replies.last ?? .null) ? index : nil)
+    return send([IndexScan(index).call]) {
+      next(&$0, IndexScan.mayHaveEntries($1[0]) ? index : nil)
     }
-  }
-
-  /// See ``LegacyScript/mirror``.
-  func mirroring(_ member: [UInt8], of user: [UInt8], ttlMilliseconds: Int64) -> RedisCall {
-    let index = keys.index(ofUser: user)
-    let life = min(
-      max(ttlMilliseconds, context.configuration.absoluteSeconds * 1000),
-      SessionKeys.lifetimeMillisecondsMax)
-    return RedisCall(LegacyScript.mirror, [index], [member, bytes(life), index], .background)
-      .optional
   }
 
   /// Removes attached keys from the user's session index, under both of its names. A copy left
@@ -94,20 +91,6 @@ extension Procedure {
       guard !revoked.isEmpty else { return proceed(&work) }
       let revocation = Revocation(user: user, index: scan.index, reason: reason, nonce: bytes(0))
       return work.end(revoked, revocation) { work, _ in proceed(&work) }
-    }
-  }
-
-  /// Handles a script's `LOCKLOST`. A session regenerated in key format 1 names its previous id in
-  /// the field `former`, and a lock under that id remains valid for its holder. That lock is in
-  /// another hash slot, so the script is run again with the lock's expiry as its last argument.
-  ///
-  /// - Parameter next: Receives that argument, or nil if the token holds no such lock.
-  mutating func checkFormerLock(
-    _ refusal: ScriptAnswer, token: [UInt8], then next: @escaping Then<[UInt8]?>
-  ) -> SessionStep {
-    guard let former = refusal.bytes(0) else { return next(&self, nil) }
-    return run(RedisCall(LegacyScript.lockExpiry, [keys.lock(former)], [token], .read)) {
-      next(&$0, $1.integer(0).map { bytes($0) })
     }
   }
 }
