@@ -74,6 +74,25 @@ struct SessionRegenerate: Procedure {
     let loginNonce: [UInt8]?
   }
 
+  /// How far the command has come. A restart after a failover continues from here.
+  private enum Phase {
+    /// Reading the session and writing its copy. A conflict returns to this phase.
+    case copying
+    /// This host has a pending revocation of the old id, so only an earlier run can have won.
+    case revoked
+    /// A concurrent regeneration won, and its id is the reply.
+    case following
+    /// The commit for the current copy may have run.
+    case committing
+    /// The old id is retired.
+    case committed
+    /// The new id is in its user's index too.
+    case indexed
+
+    var hasWon: Bool { self == .committed || self == .indexed }
+    var mayHaveCommitted: Bool { self == .committing || hasWon }
+  }
+
   private static let triesMax = 32
 
   var flow: Flow<Self>
@@ -82,17 +101,10 @@ struct SessionRegenerate: Procedure {
   private let request: Request
   private var given: GivenID?
   private var required: RequiredVersion?
-  /// This host has a pending revocation of the old id.
-  private var isRevoked = false
+  private var phase = Phase.copying
   private var tries = 0
   /// The most recent copy, which must be deleted unless it is committed.
   private var copy: SessionCopy?
-  /// The commit for that copy may have run.
-  private var isCommitting = false
-  private var hasWon = false
-  /// A concurrent regeneration won, and its id is the reply.
-  private var isFollowing = false
-  private var isIndexed = false
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
@@ -108,31 +120,38 @@ struct SessionRegenerate: Procedure {
   }
 
   /// Nil once the old id may be retired, because the client must then get the new one.
-  var target: SessionTarget? { isCommitting ? nil : followed }
+  var target: SessionTarget? { phase.mayHaveCommitted ? nil : followed }
   var isLogin: Bool { request.loginNonce != nil }
 
-  var learned: SessionHint? { flow.epochs.hint(of: new.stored, user: hasWon ? copy?.user : nil) }
+  var learned: SessionHint? {
+    flow.epochs.hint(of: new.stored, user: phase.hasWon ? copy?.user : nil)
+  }
 
   var remainder: (any SessionWork)? {
-    guard !isIndexed, let copy else { return nil }
+    guard phase != .indexed, let copy else { return nil }
     // The copy of an anonymous session can expire by itself, unless the client knows its id.
-    guard copy.user != nil || given != nil && !hasWon else { return nil }
+    guard copy.user != nil || given != nil && !phase.hasWon else { return nil }
     return RegenerationCleanup(
       flow: Flow(context), former: followed.stored, new: new.stored, nonce: request.nonce,
-      addition: addition(of: copy)?.replacing, hasWon: hasWon, given: given)
+      addition: addition(of: copy)?.replacing, hasWon: phase.hasWon, given: given)
   }
 
   /// The pending revocation may come from an earlier run of this command, which Redis can tell.
   mutating func continuesIfRevoked() -> Bool {
-    isRevoked = given != nil && copy == nil
-    return isRevoked
+    guard given != nil, copy == nil else { return false }
+    phase = .revoked
+    return true
   }
 
   mutating func begin() -> SessionStep {
-    if isFollowing { return readSuccessor() }
-    // A new master may have the commit but not the copy.
-    if isCommitting, let copy { return prepare(copy) }
-    (isCommitting, hasWon) = (false, false)
+    switch phase {
+    case .copying, .revoked: break
+    case .following: return readSuccessor()
+    case .committing, .committed, .indexed:
+      // A new master may have the commit but not the copy.
+      if let copy { return prepare(copy) }
+      phase = .copying
+    }
     return readSession()
   }
 
@@ -156,7 +175,7 @@ struct SessionRegenerate: Procedure {
   }
 
   private mutating func read(_ answer: ScriptAnswer) -> SessionStep {
-    if isRevoked { return giveUp(.reply(.noSession)) }
+    if phase == .revoked { return giveUp(.reply(.noSession)) }
     switch answer.word {
     case .ok:
       guard let copy = SessionCopy(answer, request) else { return .unexpected }
@@ -179,7 +198,7 @@ struct SessionRegenerate: Procedure {
       guard request.options.user.isEmpty, request.data == nil, request.condition.isEmpty,
         given == nil
       else { return begin() }
-      isFollowing = true
+      phase = .following
       return discardCopy { $0.readSuccessor() }
     case .mismatch: return giveUp(.reply(.bindingMismatch(hasAddress: true)))
     case .conflict: return giveUp(.reply(.conflict(answer.integer(0) ?? 0)))
@@ -205,7 +224,7 @@ struct SessionRegenerate: Procedure {
   private mutating func write(_ copy: SessionCopy) -> SessionStep {
     self.copy = copy
     let claim = given?.nextClaim()
-    return run(copy.writing(new.stored, keys, mayBeKnown: isCommitting, claim: claim)) {
+    return run(copy.writing(new.stored, keys, mayBeKnown: phase.mayHaveCommitted, claim: claim)) {
       $0.wrote(copy, $1)
     }
   }
@@ -221,14 +240,16 @@ struct SessionRegenerate: Procedure {
   private mutating func wrote(_ copy: SessionCopy, _ answer: ScriptAnswer) -> SessionStep {
     given?.stamp = answer.bytes(0) ?? []
     if answer.word == .taken {
-      (self.copy, isCommitting, hasWon) = (nil, false, false)
+      (self.copy, phase) = (nil, .copying)
       return refuseTakenID(new.stored, reservedFor: reserving(copy).isEmpty ? nil : copy.user)
     }
     guard answer.word == .ok else {
       tries += 1
       return begin()
     }
-    guard keys.isCluster, !isCommitting, copy.user == copy.formerUser else { return admit(copy) }
+    guard keys.isCluster, !phase.mayHaveCommitted, copy.user == copy.formerUser else {
+      return admit(copy)
+    }
     // With an outdated global epoch, the session could escape the scan of `SESSION.LOGOUTALL *` by
     // moving behind its cursor. A change of user is a new login, which that logout need not revoke.
     return verifyGlobalEpoch { work, isCurrent in
@@ -240,7 +261,8 @@ struct SessionRegenerate: Procedure {
 
   /// A `REJECT` limit is checked before the old id is retired.
   private mutating func admit(_ copy: SessionCopy) -> SessionStep {
-    guard request.options.isRejecting, !isCommitting, let addition = addition(of: copy) else {
+    guard request.options.isRejecting, !phase.mayHaveCommitted, let addition = addition(of: copy)
+    else {
       return afterReplication { $0.commit(copy) }
     }
     return addToIndex(addition) { work, isAdmitted in
@@ -255,9 +277,9 @@ struct SessionRegenerate: Procedure {
     else { return .unexpected }
     // A new master that lacks the commit may still have an earlier attempt's copy, so an empty
     // stamp forces another attempt. In a cluster, the commit has waited for the copy's replication.
-    let mayHaveEarlierCopy = isCommitting && tries > 0 && !keys.isCluster
+    let mayHaveEarlierCopy = phase.mayHaveCommitted && tries > 0 && !keys.isCluster
     let stamp = mayHaveEarlierCopy ? [] : copy.stamp
-    isCommitting = true
+    if !phase.hasWon { phase = .committing }
     let call = RedisCall(
       RegenerationScript.commit, [keys.session(followed.stored), keys.lock(followed.stored)],
       [
@@ -267,11 +289,13 @@ struct SessionRegenerate: Procedure {
         context.events.session(followed.member, .regenerated),
       ])
     return run(call) { work, answer in
-      work.hasWon = answer.word == .ok
-      if work.hasWon { return work.rename(for: copy.keptUser) { $0.updateIndexes(copy) } }
-      work.isCommitting = false
-      work.tries += 1
-      return work.begin()
+      guard answer.word == .ok else {
+        work.phase = .copying
+        work.tries += 1
+        return work.begin()
+      }
+      if !work.phase.hasWon { work.phase = .committed }
+      return work.rename(for: copy.keptUser) { $0.updateIndexes(copy) }
     }
   }
 
@@ -301,7 +325,7 @@ struct SessionRegenerate: Procedure {
         RedisCall(RegenerationScript.read, names, $0.arguments + [[], [], [], flag(false)], .read)
       } then: { work, answer in
         if answer.word == .none { return .reply(.noSession) }
-        (work.isCommitting, work.hasWon) = (true, true)
+        work.phase = .committed
         work.copy = SessionCopy(answer, work.request)
         work.copy?.graceMilliseconds = found[2].clampedInteger ?? 0
         guard let copy = work.copy else { return work.finish() }
@@ -324,7 +348,7 @@ struct SessionRegenerate: Procedure {
     let login = request.loginNonce.map { Login(user: addition.user, isSuccess: true, nonce: $0) }
     return addToIndex(
       addition.replacing, behind: calls, counting: login, at: copy.nowMilliseconds,
-      indexed: { $0.isIndexed = true }, then: { $0.finish() })
+      indexed: { $0.phase = .indexed }, then: { $0.finish() })
   }
 
   private func addition(of copy: SessionCopy) -> IndexAddition? {
@@ -376,7 +400,7 @@ struct SessionRegenerate: Procedure {
 
   /// Once the old id is retired, the client must get the new one, even if it is not indexed.
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
-    guard hasWon else { return flow.outcome.map { .reply($0) } }
+    guard phase.hasWon else { return flow.outcome.map { .reply($0) } }
     return word == .noMaster ? answer(isConfirmed: false) : finish()
   }
 
@@ -386,7 +410,7 @@ struct SessionRegenerate: Procedure {
 
   /// The revocation of the old id, if this command has retired it.
   private var retirement: [PendingRevocation] {
-    guard hasWon else { return [] }
+    guard phase.hasWon else { return [] }
     return [
       PendingRevocation(
         members: [followed.member], delayMilliseconds: copy?.graceMilliseconds ?? 0,
@@ -398,7 +422,7 @@ struct SessionRegenerate: Procedure {
     if !isConfirmed { pendingRevocations = retirement }
     return .reply(
       .fields([
-        .init("id", .bulk(new.id.text)), .init("won", .integer(hasWon ? 1 : 0)),
+        .init("id", .bulk(new.id.text)), .init("won", .integer(phase.hasWon ? 1 : 0)),
         .init("state", Confirmation.value(isConfirmed)), .init("handle", .text(new.handle)),
         .init("evicted", .array(flow.revoked.handles)),
       ]))
