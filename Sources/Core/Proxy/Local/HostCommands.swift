@@ -32,9 +32,12 @@ struct HostCommands: WorkerComponent {
   /// or the client's next request could find the lock busy.
   func finish(_ release: LockRelease, of client: Client, _ position: UInt64, _ run: SessionRun) {
     (run.wait, run.call) = (.host, nil)
+    // A release must be as durable as the grant, which ignores the connection's own durability
+    // setting. So the lock table repeats the release.
+    let isFinal = release.isExecuted && !client.hasOwnDurability
     let ask = HostAsk(
       client: client.id, position: position, peer: client.peer, version: client.version,
-      arguments: release.arguments, isExecuted: release.isExecuted)
+      arguments: release.arguments, isExecuted: isFinal)
     context.outbox.append(.lock(ask))
   }
 

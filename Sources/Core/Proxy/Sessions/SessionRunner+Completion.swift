@@ -14,10 +14,7 @@ extension SessionRunner {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
-      if case .value = answer, var release = operation.lockRelease {
-        // A release must be as durable as the grant, which ignores the connection's own durability
-        // setting. So the lock table repeats the release.
-        if client.hasOwnDurability { release.isExecuted = false }
+      if case .value = answer, let release = operation.lockRelease {
         run.savedReply = answer
         return hostCommands.finish(release, of: client, position, run)
       }

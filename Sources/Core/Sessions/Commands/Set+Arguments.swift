@@ -34,15 +34,10 @@ extension SessionContext {
       unlocks
       ? SessionSet.nonce(releasing: condition.token, of: target.id, data: data)
       : SessionSet.nonce(&random)
-    var write = SessionSet(
+    return SessionSet(
       target, self, nonce: nonce, stored,
       version: condition.requiredVersion(of: target, self), token: condition.token,
-      slides: !keepsTTL,
+      unlocks: unlocks, slides: !keepsTTL,
       merge: base.map { SessionMerge(base: $0, data: data, stored: stored) })
-    if unlocks {
-      let unlock = [bytes(SessionCommand.of(.unlock).name), target.id.text, condition.token]
-      write.lockRelease = LockRelease(arguments: SessionRequest.wrap(unlock, in: target.namespace))
-    }
-    return write
   }
 }

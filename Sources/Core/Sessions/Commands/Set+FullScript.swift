@@ -51,7 +51,7 @@ extension SessionSet {
       required?.argument ?? [], token, flag(!slides), context.slidingPercent,
       mayHaveWritten ? bytes(baseVersion ?? 0) : [],
     ]
-    let script = lockRelease == nil ? SessionScript.set : SessionScript.setAndUnlock
+    let script = unlockedID == nil ? SessionScript.set : SessionScript.setAndUnlock
     return runWithEpochs {
       RedisCall(script, names, $0.arguments + arguments)
     } then: {
@@ -63,8 +63,7 @@ extension SessionSet {
     switch answer.word {
     case .ok:
       learn(answer)
-      // The reply to a retry does not say whether the first attempt could release the lock.
-      if answer.integer(3) == nil { lockRelease?.isExecuted = false }
+      hasRepeatedResult = answer.integer(3) == nil
       return reply(.value(answer[0]), after: activating(followed.stored, after: answer))
     case .none: return .reply(.noSession)
     case .moved:
@@ -72,7 +71,6 @@ extension SessionSet {
       (mayHaveWritten, writtenVersion, baseVersion) = (false, nil, version)
       guard followed.follow(answer) else { return followed.limitError ?? .reply(.noSession) }
       required?.addRead(of: followed.stored)
-      lockRelease?.isExecuted = false
       return begin()
     case .more: return .reply(writtenVersion.map { .value(.integer($0)) } ?? .writeUncertain)
     case .conflict:

@@ -46,8 +46,10 @@ struct SessionSet: Procedure {
   var required: RequiredVersion?
   /// The token of the lock that must be held, or empty.
   let token: [UInt8]
-  /// Set by the option `UNLOCK`.
-  var lockRelease: LockRelease?
+  /// With the option `UNLOCK`, the id under which the client holds the lock.
+  let unlockedID: SessionID?
+  /// The script has answered a retry, and so says nothing about the lock.
+  var hasRepeatedResult = false
   let slides: Bool
   var merge: SessionMerge?
   var stage = Stage.script
@@ -67,7 +69,8 @@ struct SessionSet: Procedure {
 
   init(
     _ target: SessionTarget, _ context: SessionContext, nonce: [UInt8], _ data: StoredData,
-    version: RequiredVersion?, token: [UInt8], slides: Bool, merge: SessionMerge? = nil
+    version: RequiredVersion?, token: [UInt8], unlocks: Bool, slides: Bool,
+    merge: SessionMerge? = nil
   ) {
     followed = target
     flow = Flow(context, canRestart: false)
@@ -76,6 +79,7 @@ struct SessionSet: Procedure {
     digest = data.digest
     required = version
     self.token = token
+    unlockedID = unlocks ? target.id : nil
     self.slides = slides
     self.merge = merge
   }
@@ -83,6 +87,16 @@ struct SessionSet: Procedure {
   var version: Int64? { required?.number }
   var target: SessionTarget? { followed }
   var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }
+
+  /// The lock table must repeat the release unless the script is known to have freed the lock that
+  /// the client named.
+  var lockRelease: LockRelease? {
+    guard let unlockedID else { return nil }
+    let unlock = [bytes(SessionCommand.of(.unlock).name), unlockedID.text, token]
+    return LockRelease(
+      arguments: SessionRequest.wrap(unlock, in: followed.namespace),
+      isExecuted: followed.hops == 0 && !hasRepeatedResult)
+  }
 
   var needsVersionCheck: Bool {
     version != nil && flow.outcome == nil && checkedChangeCount != context.reads?.changeCount

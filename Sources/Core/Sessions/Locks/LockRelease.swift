@@ -5,5 +5,5 @@ package struct LockRelease: Sendable {
   /// The equivalent `SESSION.UNLOCK`.
   package let arguments: [[UInt8]]
   /// Whether the write's script has released the lock in Redis.
-  package var isExecuted = true
+  package let isExecuted: Bool
 }
