@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The total time without a usable master, and with writes fenced, since the daemon started.
-public struct Availability: Sendable, Equatable {
+package struct Availability: Sendable, Equatable {
   /// When the master last became usable or unusable, in milliseconds of the monotonic clock; nil
   /// before the first view.
-  public private(set) var sinceMilliseconds: Int64?
+  package private(set) var sinceMilliseconds: Int64?
   private var withoutMaster = Span()
   private var fenced = Span()
 
@@ -29,10 +29,10 @@ public struct Availability: Sendable, Equatable {
   }
 
   /// Creates empty totals.
-  public init() {}
+  package init() {}
 
   /// Accounts for a newly published view.
-  public mutating func update(_ view: MasterView, nowMilliseconds now: Int64) {
+  package mutating func update(_ view: MasterView, nowMilliseconds now: Int64) {
     let wasServing = withoutMaster.beganMilliseconds == nil
     if sinceMilliseconds == nil || wasServing != view.isServing { sinceMilliseconds = now }
     withoutMaster.update(!view.isServing, now)
@@ -45,12 +45,12 @@ public struct Availability: Sendable, Equatable {
   }
 
   /// Milliseconds without a usable master, including an ongoing outage.
-  public func withoutMaster(at nowMilliseconds: Int64) -> Int64 {
+  package func withoutMaster(at nowMilliseconds: Int64) -> Int64 {
     withoutMaster.milliseconds(at: nowMilliseconds)
   }
 
   /// Milliseconds in which reads were served and writes waited.
-  public func fenced(at nowMilliseconds: Int64) -> Int64 {
+  package func fenced(at nowMilliseconds: Int64) -> Int64 {
     fenced.milliseconds(at: nowMilliseconds)
   }
 }

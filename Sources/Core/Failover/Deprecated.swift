@@ -6,7 +6,7 @@
 extension LinkEvent {
   /// A command failed with `MASTERDOWN`, which is handled like `READONLY`.
   @available(*, deprecated, renamed: "readOnly")
-  public static var masterDown: LinkEvent { .readOnly }
+  package static var masterDown: LinkEvent { .readOnly }
 }
 
 extension SentinelPoll {
@@ -15,7 +15,7 @@ extension SentinelPoll {
   /// If their epochs differ, the address could belong to either one. The poll then has no
   /// ``record``, so the sentinel has no vote until its next poll.
   @available(*, deprecated, message: "Use init(address:id:record:master:peers:replicas:isTilted:).")
-  public init(
+  package init(
     address: NodeAddress, id: String, before: MasterRecord?, master: NodeAddress?,
     after: MasterRecord?, peers: [PeerSentinel]? = nil, replicas: [ReplicaRecord]? = nil
   ) {
@@ -26,14 +26,14 @@ extension SentinelPoll {
 
   /// The `SENTINEL MASTER` reply.
   @available(*, deprecated, renamed: "record")
-  public var before: MasterRecord? {
+  package var before: MasterRecord? {
     get { record }
     set { record = newValue }
   }
 
   /// The `SENTINEL MASTER` reply.
   @available(*, deprecated, renamed: "record")
-  public var after: MasterRecord? {
+  package var after: MasterRecord? {
     get { record }
     set { record = newValue }
   }
@@ -42,14 +42,14 @@ extension SentinelPoll {
 extension TLSFailure {
   /// A prefix for TLS error messages. ``text(_:)`` does not add it.
   @available(*, deprecated, message: "Match ProbeFailure.tls or LinkEvent.tlsFailed instead.")
-  public static let prefix = "TLS: "
+  package static let prefix = "TLS: "
 }
 
 extension TrackerAction {
   /// Polls a sentinel, including its lists of sentinels and replicas.
   @available(*, deprecated, message: "Use pollSentinel(_:withLists:).")
   @_disfavoredOverload
-  public static func pollSentinel(_ address: NodeAddress) -> TrackerAction {
+  package static func pollSentinel(_ address: NodeAddress) -> TrackerAction {
     .pollSentinel(address, withLists: true)
   }
 }
@@ -58,7 +58,7 @@ extension TrackerNote {
   /// A switch to a master that the sentinels already report.
   @available(*, deprecated, message: "Add the isEarly argument.")
   @_disfavoredOverload
-  public static func masterSwitched(
+  package static func masterSwitched(
     old: NodeAddress?, new: NodeAddress, epoch: UInt64, generation: UInt64, evidence: String
   ) -> TrackerNote {
     .masterSwitched(
@@ -68,13 +68,13 @@ extension TrackerNote {
   /// A confirmed generation, with epoch 0.
   @available(*, deprecated, message: "Use generationConfirmed(_:epoch:).")
   @_disfavoredOverload
-  public static func generationConfirmed(_ generation: UInt64) -> TrackerNote {
+  package static func generationConfirmed(_ generation: UInt64) -> TrackerNote {
     .generationConfirmed(generation, epoch: 0)
   }
 
   /// How urgent a note is.
   @available(*, deprecated, message: "Choose a log level by switching over the note.")
-  public enum Severity: Sendable, Equatable {
+  package enum Severity: Sendable, Equatable {
     /// Routine.
     case info
     /// Significant, but nothing is wrong.
@@ -87,7 +87,7 @@ extension TrackerNote {
 
   /// How urgent this note is.
   @available(*, deprecated, message: "Choose a log level by switching over the note.")
-  public var severity: Severity {
+  package var severity: Severity {
     switch self {
     case .sentinelBack, .sentinelSetChanged, .generationConfirmed, .replicaChanged, .formerMaster:
       .info
@@ -107,19 +107,19 @@ extension TrackerNote {
 
 /// Whether to trigger a failover before Sentinel's `down-after-milliseconds` expires.
 @available(*, deprecated, renamed: "FastFailoverMode")
-public typealias Haste = FastFailoverMode
+package typealias Haste = FastFailoverMode
 
 extension TrackerConfiguration {
   /// Whether to trigger a failover when the master is provably dead.
   @available(*, deprecated, renamed: "fastFailover")
-  public var haste: FastFailoverMode {
+  package var haste: FastFailoverMode {
     get { fastFailover }
     set { fastFailover = newValue }
   }
 
   /// This host's extra delay before a fast failover.
   @available(*, deprecated, renamed: "fastFailoverDelayMilliseconds")
-  public var hasteDelayMilliseconds: Int64 {
+  package var hasteDelayMilliseconds: Int64 {
     get { fastFailoverDelayMilliseconds }
     set { fastFailoverDelayMilliseconds = newValue }
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// What a worker observed on a connection to the master.
-public enum LinkEvent: Hashable, Sendable {
+package enum LinkEvent: Hashable, Sendable {
   /// A link connected, authenticated and verified `ROLE`.
   case ready
   /// An established link was closed by the peer or reset.
@@ -33,18 +33,18 @@ public enum LinkEvent: Hashable, Sendable {
   case wasQuiet
 
   /// A thread that runs later than this counts as stalled. Busy hosts cause shorter delays.
-  public static let standstillMilliseconds: Int64 = 500
+  package static let standstillMilliseconds: Int64 = 500
   /// The idle time after which a worker reports ``wasQuiet``. A failover takes longer than this
   /// from its announcement to the promotion.
-  public static let quietMilliseconds: Int64 = 120
+  package static let quietMilliseconds: Int64 = 120
 }
 
 /// A link event with the generation that the link belonged to.
-public struct LinkReport: Hashable, Sendable {
+package struct LinkReport: Hashable, Sendable {
   /// The generation of the link; reports of older generations are ignored.
-  public var generation: UInt64
+  package var generation: UInt64
   /// What was seen.
-  public var event: LinkEvent
+  package var event: LinkEvent
   /// What the worker asks for. These are not events, because a new case in ``LinkEvent`` would
   /// break exhaustive switches.
   package private(set) var request: Request?
@@ -62,7 +62,7 @@ public struct LinkReport: Hashable, Sendable {
   }
 
   /// Creates a report.
-  public init(generation: UInt64, event: LinkEvent) {
+  package init(generation: UInt64, event: LinkEvent) {
     self.generation = generation
     self.event = event
   }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The state of the master as published to the workers. Each change is a new value.
-public struct MasterView: Sendable, Equatable {
+package struct MasterView: Sendable, Equatable {
   /// Whether the node of this generation may be used.
-  public enum State: Sendable, Equatable {
+  package enum State: Sendable, Equatable {
     /// The master is verified. It is provisional until a majority of the sentinels confirms it, and
     /// no lock is granted until then.
     case serving(isProvisional: Bool)
@@ -14,20 +14,20 @@ public struct MasterView: Sendable, Equatable {
   }
 
   /// Increases with each new pair of address and run_id; 0 before the first.
-  public var generation: UInt64
+  package var generation: UInt64
   /// The node of that generation; nil before the first.
-  public var address: NodeAddress?
+  package var address: NodeAddress?
   /// The Redis process of that generation (`run_id` of `INFO server`).
-  public var runID: String?
+  package var runID: String?
   /// Whether that node may be used.
-  public var state: State
+  package var state: State
   /// While this is set, writes wait and reads continue.
-  public var fence: Fence?
+  package var fence: Fence?
   /// The number of replicas with a priority above 0, including those that are down. If there are
   /// others, a former master counts only once it replicates.
-  public var replicaCount: Int
+  package var replicaCount: Int
   /// Whether the former master has yet to become a replica after a planned failover.
-  public var areReplicasAwaited: Bool
+  package var areReplicasAwaited: Bool
   /// Which replicas need a write for it to survive a failover; nil without Sentinel.
   package var roster: ReplicaRoster?
   /// The same for a cluster's shard.
@@ -45,13 +45,13 @@ public struct MasterView: Sendable, Equatable {
   /// a switchover. It will then still answer the commands that it has received.
   package var isFormerMasterResponsive = false
   /// The ``FailoverTimeline/number`` of the current or last failover; 0 before the first.
-  public var failoverNumber: UInt64
+  package var failoverNumber: UInt64
   /// When a worker last asked for an up-to-date view, in milliseconds of the monotonic clock. This
   /// view includes everything that the sentinels had sent by then.
-  public var heardMilliseconds: Int64
+  package var heardMilliseconds: Int64
 
   /// Creates a view.
-  public init(
+  package init(
     generation: UInt64, address: NodeAddress?, runID: String?, state: State, fence: Fence? = nil,
     replicaCount: Int = 0, areReplicasAwaited: Bool = false, failoverNumber: UInt64 = 0,
     heardMilliseconds: Int64 = .min
@@ -73,12 +73,12 @@ public struct MasterView: Sendable, Equatable {
   }
 
   /// The view until the first master is verified.
-  public static let initial = MasterView(
+  package static let initial = MasterView(
     generation: 0, address: nil, runID: nil,
     state: .waiting(reason: "no master has been verified yet"))
 
   /// Whether failover is impossible, so that requests should not wait.
-  public var isHopeless: Bool {
+  package var isHopeless: Bool {
     switch state {
     case .hopeless: true
     case .serving, .waiting: false
@@ -93,19 +93,19 @@ public struct MasterView: Sendable, Equatable {
   }
 
   /// Whether writes wait.
-  public var isFenced: Bool { fence != nil }
+  package var isFenced: Bool { fence != nil }
 
   /// Whether the master is used although no majority of sentinels has confirmed it.
-  public var isProvisional: Bool { state == .serving(isProvisional: true) }
+  package var isProvisional: Bool { state == .serving(isProvisional: true) }
 
   /// Whether locks may be granted: the master is confirmed and no failover is pending.
-  public var allowsLocks: Bool { state == .serving(isProvisional: false) && !isFenced }
+  package var allowsLocks: Bool { state == .serving(isProvisional: false) && !isFenced }
 
   /// Whether this many promotable replicas are known to be up and replicating.
   package func hasReplicas(atLeast count: Int) -> Bool { availableReplicaCount ?? 0 >= count }
 
   /// Whether requests may be sent to the node of this generation.
-  public var isServing: Bool {
+  package var isServing: Bool {
     switch state {
     case .serving: true
     case .waiting, .hopeless: false
@@ -114,22 +114,22 @@ public struct MasterView: Sendable, Equatable {
 }
 
 /// A pause of writes to a reachable master, because they could be lost in a switch.
-public struct Fence: Sendable, Equatable {
+package struct Fence: Sendable, Equatable {
   /// Increases with each fence since the daemon started.
-  public var number: UInt64
+  package var number: UInt64
   /// The explanation in the error of a request that waits too long.
-  public var reason: String
+  package var reason: String
   /// When the fence was raised, in milliseconds of the monotonic clock.
-  public var sinceMilliseconds: Int64
+  package var sinceMilliseconds: Int64
   /// Writes acknowledged before this time have reached the selected replica; `Int64.min` if
   /// unknown.
-  public var coveredMilliseconds: Int64
+  package var coveredMilliseconds: Int64
   /// Whether replies to writes in flight are held back. False for the fence of a handover notice,
   /// because no failover has begun yet.
   package var holdsReplies = true
 
   /// Creates a fence.
-  public init(
+  package init(
     number: UInt64, reason: String, sinceMilliseconds: Int64, coveredMilliseconds: Int64 = .min
   ) {
     self.number = number

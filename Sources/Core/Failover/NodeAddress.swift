@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Where a Redis or Sentinel process listens: a host name or address literal, and a TCP port.
-public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
+package struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
   /// A host name, an IPv4 literal, or an IPv6 literal without brackets.
-  public var host: String
+  package var host: String
   /// 1 to 65535.
-  public var port: Int
+  package var port: Int
 
   /// Creates an address without validating it.
-  public init(host: String, port: Int) {
+  package init(host: String, port: Int) {
     self.host = host
     self.port = port
   }
 
   /// Parses `host:port` or `[v6]:port`; nil if a part is missing or the port is out of range.
-  public static func parse(_ text: String) -> NodeAddress? {
+  package static func parse(_ text: String) -> NodeAddress? {
     guard let colon = text.lastIndex(of: ":") else { return nil }
     var host = text[..<colon]
     if host.hasPrefix("[") {
@@ -28,7 +28,7 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// Creates an address from a host and port as Sentinel prints them; nil if either is invalid.
-  public init?(host: String, portText: String) {
+  package init?(host: String, portText: String) {
     guard !host.isEmpty, host.utf8.count <= 253,
       host.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7f }),
       !portText.isEmpty, portText.utf8.allSatisfy({ $0 >= 0x30 && $0 <= 0x39 }),
@@ -55,7 +55,7 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
   private static let localhostNames = ["127.0.0.1", "::1", "localhost"]
 
   /// `host:port`, an IPv6 literal in brackets.
-  public var description: String {
+  package var description: String {
     host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
   }
 }

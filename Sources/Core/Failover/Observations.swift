@@ -1,29 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The relevant entries of the `flags` field in `SENTINEL` replies.
-public struct InstanceFlags: OptionSet, Hashable, Sendable {
+package struct InstanceFlags: OptionSet, Hashable, Sendable {
   /// One bit per flag.
-  public var rawValue: UInt8
+  package var rawValue: UInt8
   /// Creates a set from its bits.
-  public init(rawValue: UInt8) { self.rawValue = rawValue }
+  package init(rawValue: UInt8) { self.rawValue = rawValue }
 
   /// This sentinel has marked the node as down (`s_down`).
-  public static let subjectivelyDown = InstanceFlags(rawValue: 1)
+  package static let subjectivelyDown = InstanceFlags(rawValue: 1)
   /// A quorum has marked the node as down (`o_down`).
-  public static let objectivelyDown = InstanceFlags(rawValue: 2)
+  package static let objectivelyDown = InstanceFlags(rawValue: 2)
   /// The sentinel has no connection to the node.
-  public static let disconnected = InstanceFlags(rawValue: 4)
+  package static let disconnected = InstanceFlags(rawValue: 4)
   /// The sentinel leads (or tries to lead) a failover of this master.
-  public static let failoverInProgress = InstanceFlags(rawValue: 8)
+  package static let failoverInProgress = InstanceFlags(rawValue: 8)
   /// The replica that the leader chose.
-  public static let promoted = InstanceFlags(rawValue: 16)
+  package static let promoted = InstanceFlags(rawValue: 16)
   /// The failover was started by `SENTINEL FAILOVER`.
-  public static let forcedFailover = InstanceFlags(rawValue: 32)
+  package static let forcedFailover = InstanceFlags(rawValue: 32)
   /// Valkey 9's `SENTINEL FAILOVER COORDINATED`, in which the master hands over with `FAILOVER`.
-  public static let coordinatedFailover = InstanceFlags(rawValue: 64)
+  package static let coordinatedFailover = InstanceFlags(rawValue: 64)
 
   /// Parses a comma-separated list, ignoring unknown flags.
-  public static func parse(_ text: String) -> InstanceFlags {
+  package static func parse(_ text: String) -> InstanceFlags {
     var flags: InstanceFlags = []
     for word in text.split(separator: ",") {
       switch word {
@@ -43,33 +43,33 @@ public struct InstanceFlags: OptionSet, Hashable, Sendable {
   var isForced: Bool { !isDisjoint(with: [.forcedFailover, .coordinatedFailover]) }
 
   /// Whether the sentinel considers the node down or is disconnected from it.
-  public var isDown: Bool {
+  package var isDown: Bool {
     !isDisjoint(with: [.subjectivelyDown, .objectivelyDown, .disconnected])
   }
 }
 
 /// One answer to `SENTINEL MASTER`.
-public struct MasterRecord: Hashable, Sendable {
+package struct MasterRecord: Hashable, Sendable {
   /// The epoch of the configuration this sentinel holds.
-  public var configEpoch: UInt64
+  package var configEpoch: UInt64
   /// The master's flags.
-  public var flags: InstanceFlags
+  package var flags: InstanceFlags
   /// `failover-state`, present while this sentinel leads a failover.
-  public var failoverState: String?
+  package var failoverState: String?
   /// Sentinels that must agree on `o_down`.
-  public var quorum: Int
+  package var quorum: Int
   /// Other sentinels known to this one, dead ones included.
-  public var otherSentinels: Int
+  package var otherSentinels: Int
   /// This sentinel's `down-after-milliseconds`.
-  public var downAfterMilliseconds: Int64
+  package var downAfterMilliseconds: Int64
   /// Milliseconds since the master last answered this sentinel (`last-ok-ping-reply`).
-  public var silentMilliseconds: Int64
+  package var silentMilliseconds: Int64
   /// `failover-timeout`. A sentinel retries a failover after twice this time (`sentinel.c`,
   /// `sentinelStartFailoverIfNeeded`).
-  public var failoverTimeoutMilliseconds: Int64
+  package var failoverTimeoutMilliseconds: Int64
   /// The master's `run_id`; nil until the sentinel has read it. A failover's leader reports the old
   /// master's id with the new master's address (`sentinel.c`, `sentinelGetCurrentMasterAddress`).
-  public var runID: String?
+  package var runID: String?
   /// How long ago the sentinel read the master's `INFO`, in milliseconds.
   package var infoAgeMilliseconds: Int64?
 
@@ -77,14 +77,14 @@ public struct MasterRecord: Hashable, Sendable {
   package var restriction = QuorumRestriction.lifted
 
   /// The upper limit for counts of sentinels.
-  public static let countMax = 10_000
+  package static let countMax = 10_000
   /// The upper limit for durations: one day.
-  public static let millisecondsMax: Int64 = 86_400_000
+  package static let millisecondsMax: Int64 = 86_400_000
   /// Sentinel's default `failover-timeout`.
-  public static let usualFailoverTimeoutMilliseconds: Int64 = 180_000
+  package static let usualFailoverTimeoutMilliseconds: Int64 = 180_000
 
   /// Creates a record, clamping counts to ``countMax`` and durations to ``millisecondsMax``.
-  public init(
+  package init(
     configEpoch: UInt64, flags: InstanceFlags = [], failoverState: String? = nil, quorum: Int = 2,
     otherSentinels: Int = 2, downAfterMilliseconds: Int64 = 0, silentMilliseconds: Int64 = 0,
     failoverTimeoutMilliseconds: Int64 = usualFailoverTimeoutMilliseconds, runID: String? = nil
@@ -103,16 +103,16 @@ public struct MasterRecord: Hashable, Sendable {
 }
 
 /// A sentinel as another one reports it (`SENTINEL SENTINELS`).
-public struct PeerSentinel: Hashable, Sendable {
+package struct PeerSentinel: Hashable, Sendable {
   /// Where it was last seen.
-  public var address: NodeAddress
+  package var address: NodeAddress
   /// Its MYID.
-  public var id: String
+  package var id: String
   /// The flags that the reporting sentinel has set for it.
-  public var flags: InstanceFlags
+  package var flags: InstanceFlags
 
   /// Creates a peer.
-  public init(address: NodeAddress, id: String, flags: InstanceFlags = []) {
+  package init(address: NodeAddress, id: String, flags: InstanceFlags = []) {
     self.address = address
     self.id = id
     self.flags = flags
@@ -120,17 +120,17 @@ public struct PeerSentinel: Hashable, Sendable {
 }
 
 /// A replica as a sentinel reports it (`SENTINEL REPLICAS`).
-public struct ReplicaRecord: Hashable, Sendable {
+package struct ReplicaRecord: Hashable, Sendable {
   /// Where it listens.
-  public var address: NodeAddress
+  package var address: NodeAddress
   /// The flags that the reporting sentinel has set for it.
-  public var flags: InstanceFlags
+  package var flags: InstanceFlags
   /// `replica-priority`; 0 means that it is never promoted.
-  public var priority: Int
+  package var priority: Int
   /// Whether its link to the master is up.
-  public var isLinkedToMaster: Bool
+  package var isLinkedToMaster: Bool
   /// Its replication offset in bytes, as the sentinel last read it.
-  public var offset: UInt64
+  package var offset: UInt64
   /// Its `run_id`, and how long ago the sentinel read it, in milliseconds.
   package var runID: String?
   package var infoAgeMilliseconds: Int64?
@@ -144,7 +144,7 @@ public struct ReplicaRecord: Hashable, Sendable {
   package var isReportedAsMaster = false
 
   /// Creates a replica.
-  public init(
+  package init(
     address: NodeAddress, flags: InstanceFlags = [], priority: Int = 100,
     isLinkedToMaster: Bool = true, offset: UInt64 = 0
   ) {
@@ -156,11 +156,11 @@ public struct ReplicaRecord: Hashable, Sendable {
   }
 
   /// Whether Sentinel might promote it.
-  public var isPromotable: Bool { priority > 0 && !flags.isDown }
+  package var isPromotable: Bool { priority > 0 && !flags.isDown }
 
   /// Whether it is replicating. For a node that is down, Sentinel keeps reporting its last link
   /// status.
-  public var isFollowing: Bool { isLinkedToMaster && !flags.isDown }
+  package var isFollowing: Bool { isLinkedToMaster && !flags.isDown }
 }
 
 extension [ReplicaRecord] {
@@ -175,28 +175,28 @@ extension [ReplicaRecord] {
 /// After a promotion, the leader's `MASTER` shows the old address with the new epoch for a while,
 /// but `GET-MASTER-ADDR-BY-NAME` is correct immediately. It is sent last, so a change in between
 /// pairs the new address with the old epoch, which is never adopted without a majority.
-public struct SentinelPoll: Hashable, Sendable {
+package struct SentinelPoll: Hashable, Sendable {
   /// The polled address, before name resolution.
-  public var address: NodeAddress
+  package var address: NodeAddress
   /// `SENTINEL MYID`: the sentinel's identity.
-  public var id: String
+  package var id: String
   /// MASTER; nil when the sentinel does not know the master's name.
-  public var record: MasterRecord?
+  package var record: MasterRecord?
   /// GET-MASTER-ADDR-BY-NAME; nil when the sentinel does not know the master's name.
-  public var master: NodeAddress?
+  package var master: NodeAddress?
   /// `SENTINEL SENTINELS`; nil when not asked this time.
-  public var peers: [PeerSentinel]?
+  package var peers: [PeerSentinel]?
   /// `SENTINEL REPLICAS`; nil when not asked this time.
-  public var replicas: [ReplicaRecord]?
+  package var replicas: [ReplicaRecord]?
   /// `sentinel_tilt` of `INFO sentinel`; nil when not asked this time.
-  public var isTilted: Bool?
+  package var isTilted: Bool?
   /// How many replicas the list omits because they have `replica-announced no`.
   package var unannouncedCount = 0
   /// When it was sent, in milliseconds of the monotonic clock; nil if at the last request.
   package var sentMilliseconds: Int64?
 
   /// Creates a poll.
-  public init(
+  package init(
     address: NodeAddress, id: String, record: MasterRecord?, master: NodeAddress?,
     peers: [PeerSentinel]? = nil, replicas: [ReplicaRecord]? = nil, isTilted: Bool? = nil
   ) {
@@ -211,7 +211,7 @@ public struct SentinelPoll: Hashable, Sendable {
 }
 
 /// Why a node or sentinel gave no answer.
-public enum ProbeFailure: Hashable, Sendable {
+package enum ProbeFailure: Hashable, Sendable {
   /// Its host refuses the connection (`ECONNREFUSED`): no process listens there.
   case refused
   /// Unreachable, closed, no such host.
@@ -232,7 +232,7 @@ public enum ProbeFailure: Hashable, Sendable {
   }
 
   /// A description for operators.
-  public var reason: String {
+  package var reason: String {
     switch self {
     case .refused: "connection refused"
     case .unreachable(let text): text
@@ -253,7 +253,7 @@ public enum ProbeFailure: Hashable, Sendable {
 }
 
 /// Whether Redis is in maintenance mode.
-public enum Maintenance: Hashable, Sendable {
+package enum Maintenance: Hashable, Sendable {
   /// The maintenance key is not set, or was not checked.
   case none
   /// The maintenance key is set.
@@ -263,25 +263,25 @@ public enum Maintenance: Hashable, Sendable {
 }
 
 /// What a node reported about itself.
-public struct NodeIdentity: Hashable, Sendable {
+package struct NodeIdentity: Hashable, Sendable {
   /// Its role: `master`, `slave` or `sentinel`.
-  public var role: String
+  package var role: String
   /// `run_id` of `INFO server`.
-  public var runID: String
+  package var runID: String
   /// Replication offset in bytes.
-  public var offset: UInt64
+  package var offset: UInt64
   /// `master_replid`, the history that the offset refers to; empty if unknown.
-  public var replicationID: String
+  package var replicationID: String
   /// `master_replid2`, the history before the promotion; empty if unknown.
-  public var secondReplicationID: String
+  package var secondReplicationID: String
   /// `second_repl_offset`, the first byte after that history; -1 if there is none.
-  public var secondOffset: Int64
+  package var secondOffset: Int64
   /// For a replica, its configured master.
-  public var master: NodeAddress?
+  package var master: NodeAddress?
   /// For a replica, whether its link to the master is up and in sync.
-  public var isLinkedToMaster: Bool
+  package var isLinkedToMaster: Bool
   /// For a master, the number of online replicas.
-  public var replicaCount: Int
+  package var replicaCount: Int
   /// For a master, its replicas, including those that are still synchronizing.
   package var replicas: [ConnectedReplica] = []
   /// For a master, the offset of the first byte that it can still send in a partial resync.
@@ -308,7 +308,7 @@ public struct NodeIdentity: Hashable, Sendable {
   /// What a restarted master loaded.
   package enum StartupData: Sendable { case nothing, snapshot, appendOnlyFile }
   /// Whether it has ``MasterTracker/maintenanceKey``.
-  public var maintenance: Maintenance
+  package var maintenance: Maintenance
   /// Set if this node has replaced another one behind `redis.address`.
   package var move: AddressMove?
   /// Set if `redis.address` may lead to another master than this one.
@@ -317,7 +317,7 @@ public struct NodeIdentity: Hashable, Sendable {
   package var isAddressUnchecked = false
 
   /// Creates an identity.
-  public init(
+  package init(
     role: String, runID: String, offset: UInt64 = 0, replicationID: String = "",
     secondReplicationID: String = "", secondOffset: Int64 = -1, master: NodeAddress? = nil,
     isLinkedToMaster: Bool = false, replicaCount: Int = 0, maintenance: Maintenance = .none
@@ -341,7 +341,7 @@ public struct NodeIdentity: Hashable, Sendable {
   }
 
   /// Whether the role is master.
-  public var isMaster: Bool { role == "master" }
+  package var isMaster: Bool { role == "master" }
 
   /// Whether it is a replica that is loading, synchronizing or unable to reach its master.
   var isDetachedReplica: Bool { role == "slave" && !isLinkedToMaster }

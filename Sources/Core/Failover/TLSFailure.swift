@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Turns the TLS library's handshake errors into messages for operators.
-public enum TLSFailure {
+package enum TLSFailure {
   /// Extracts OpenSSL's reasons, without codes, source locations and type names.
-  public static func text(_ description: String) -> String {
+  package static func text(_ description: String) -> String {
     var reasons: [String] = []
     for part in description.split(separator: ":") {
       let word = part.prefix { $0 == "_" || $0.isUppercase || $0.isNumber }

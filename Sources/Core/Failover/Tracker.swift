@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// An input to a tracker.
-public enum TrackerEvent: Sendable, Equatable {
+package enum TrackerEvent: Sendable, Equatable {
   /// A sentinel answered.
   case sentinelPolled(SentinelPoll)
   /// A sentinel did not answer.
@@ -30,7 +30,7 @@ public enum TrackerEvent: Sendable, Equatable {
 }
 
 /// How often the tracker needs a tick.
-public enum PollPace: Sendable, Equatable {
+package enum PollPace: Sendable, Equatable {
   /// Everything is healthy, so ticks can be seconds apart.
   case stable
   /// An incident is suspected or in progress.
@@ -39,11 +39,11 @@ public enum PollPace: Sendable, Equatable {
   case failover
 
   /// The tick interval unless the pace is stable. Anything time-critical arrives as an event.
-  public static let busyTickMilliseconds: Int64 = 50
+  package static let busyTickMilliseconds: Int64 = 50
 }
 
 /// An output of a tracker, for its caller to perform.
-public enum TrackerAction: Sendable, Equatable {
+package enum TrackerAction: Sendable, Equatable {
   /// Ask this node for `INFO replication` and its `run_id`. Exactly one `nodeProbed` or
   /// `nodeFailed` must follow, bounded by the probe timeout.
   case probe(NodeAddress)
@@ -65,7 +65,7 @@ public enum TrackerAction: Sendable, Equatable {
 }
 
 /// Decides which node is the master. Pure: reads no clock, does no I/O.
-public protocol Tracker: Sendable {
+package protocol Tracker: Sendable {
   /// The last published view.
   var view: MasterView { get }
   /// A snapshot for operators.
@@ -75,29 +75,29 @@ public protocol Tracker: Sendable {
 }
 
 /// A snapshot of what a tracker knows.
-public struct TrackerStatus: Sendable, Equatable {
+package struct TrackerStatus: Sendable, Equatable {
   /// One watched sentinel.
-  public struct Sentinel: Sendable, Equatable {
+  package struct Sentinel: Sendable, Equatable {
     /// Where it is watched.
-    public var address: NodeAddress
+    package var address: NodeAddress
     /// Its MYID, once known.
-    public var id: String?
+    package var id: String?
     /// Whether it answered the last poll.
-    public var isReachable: Bool
+    package var isReachable: Bool
     /// The master that it reports.
-    public var master: NodeAddress?
+    package var master: NodeAddress?
     /// The config epoch that it reports.
-    public var configEpoch: UInt64?
+    package var configEpoch: UInt64?
     /// What it thinks of that master.
-    public var opinion: Opinion?
+    package var opinion: Opinion?
     /// Why it did not answer the last poll.
-    public var failure: String?
+    package var failure: String?
     /// Whether its events reach this host.
-    public var isHeard: Bool
+    package var isHeard: Bool
     /// Whether this seed was replaced: it used to answer, and the others no longer list it.
-    public var isForgotten: Bool
+    package var isForgotten: Bool
     /// Whether it monitors another deployment with the same master name.
-    public var isStranger: Bool
+    package var isStranger: Bool
     /// See ``VoteOnlySentinel``.
     package var restriction = QuorumRestriction.lifted
     /// The known names of the sentinel's host.
@@ -106,7 +106,7 @@ public struct TrackerStatus: Sendable, Equatable {
     var isVoteOnly: Bool { restriction.isVoteOnly }
 
     /// What a sentinel thinks of a master.
-    public enum Opinion: String, Sendable, Equatable {
+    package enum Opinion: String, Sendable, Equatable {
       /// The master answers.
       case up
       /// The master is silent, but `down-after-milliseconds` has not expired yet.
@@ -122,7 +122,7 @@ public struct TrackerStatus: Sendable, Equatable {
     }
 
     /// Creates an entry.
-    public init(
+    package init(
       address: NodeAddress, id: String?, isReachable: Bool, master: NodeAddress?,
       configEpoch: UInt64?, opinion: Opinion? = nil, failure: String? = nil,
       isHeard: Bool = false, isForgotten: Bool = false, isStranger: Bool = false
@@ -142,21 +142,21 @@ public struct TrackerStatus: Sendable, Equatable {
   }
 
   /// The last published view.
-  public var view: MasterView
+  package var view: MasterView
   /// The master's config epoch; 0 without sentinels.
-  public var configEpoch: UInt64
+  package var configEpoch: UInt64
   /// All watched sentinels; empty for a fixed node.
-  public var sentinels: [Sentinel]
+  package var sentinels: [Sentinel]
   /// Distinct sentinels (by MYID) that answered their last poll.
-  public var sentinelsReachable: Int
+  package var sentinelsReachable: Int
   /// Distinct known sentinels, including seeds that have never answered.
-  public var sentinelsKnown: Int
+  package var sentinelsKnown: Int
   /// Replicas of the master as last reported.
-  public var replicas: [ReplicaRecord]
+  package var replicas: [ReplicaRecord]
   /// The number of fast failovers that this host has requested.
-  public var failoversHastened: Int
+  package var failoversHastened: Int
   /// Whether maintenance mode suspends fast failover. Checked only if fast failover is enabled.
-  public var isMaintained: Bool
+  package var isMaintained: Bool
 
   /// The shards of a cluster; nil with Sentinel or a fixed node.
   package var cluster: ClusterStatus?
@@ -166,7 +166,7 @@ public struct TrackerStatus: Sendable, Equatable {
   /// The last master of each shard, even if it is down.
   package var seenMasters: [SeenMaster] = []
   /// The accumulated downtime.
-  public var availability = Availability()
+  package var availability = Availability()
   /// How many sentinels a failover needs: the configured quorum or a majority, whichever is larger.
   /// Zero for a fixed node.
   package var sentinelsNeeded = 0
@@ -174,26 +174,26 @@ public struct TrackerStatus: Sendable, Equatable {
   package var downAfterMilliseconds: Int64?
   /// Whether ``replicas`` are those of the master in use: right after a failover no sentinel lists
   /// them yet.
-  public var areReplicasKnown = true
+  package var areReplicasKnown = true
   /// The master's replication offset in bytes at its last probe; nil if there is no master.
-  public var masterOffset: UInt64?
+  package var masterOffset: UInt64?
   /// What must happen before requests resume; nil if they are served or it is unknown.
-  public var awaited: String?
+  package var awaited: String?
   /// Why the master could not be replaced if it failed now; nil if no obstacle is known.
-  public var risk: String?
+  package var risk: String?
   /// When requests start to fail immediately because failover is impossible, in milliseconds of the
   /// monotonic clock; nil if they keep waiting.
-  public var givesUpMilliseconds: Int64?
+  package var givesUpMilliseconds: Int64?
   /// When the last probe that verified the master was started, on the same clock.
-  public var verifiedMilliseconds: Int64?
+  package var verifiedMilliseconds: Int64?
   /// When the master was adopted, on the same clock.
-  public var masterSinceMilliseconds: Int64?
+  package var masterSinceMilliseconds: Int64?
 
   /// The sentinels that may be asked for a failover, in an order that all hosts share.
   ///
   /// Excludes foreign sentinels, and those with an outdated epoch after losing their configuration
   /// file: the others would not accept their failover.
-  public var sentinelsToCommand: [Sentinel] {
+  package var sentinelsToCommand: [Sentinel] {
     let answering = sentinels.filter { $0.isReachable && !$0.isStranger }
     let newest = answering.compactMap(\.configEpoch).max()
     return answering.filter { $0.configEpoch == newest }
@@ -201,7 +201,7 @@ public struct TrackerStatus: Sendable, Equatable {
   }
 
   /// Creates a snapshot.
-  public init(
+  package init(
     view: MasterView = .initial, configEpoch: UInt64 = 0, sentinels: [Sentinel] = [],
     sentinelsReachable: Int = 0, sentinelsKnown: Int = 0, replicas: [ReplicaRecord] = [],
     failoversHastened: Int = 0, isMaintained: Bool = false

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// A log event of the tracker.
-public enum TrackerNote: Sendable, Equatable {
+package enum TrackerNote: Sendable, Equatable {
   /// A new generation started; `old` is nil for the first. After an early cut-over, `isEarly` is
   /// true and `epoch` is still the old master's.
   case masterSwitched(
@@ -70,7 +70,7 @@ public enum TrackerNote: Sendable, Equatable {
 
 extension TrackerNote: CustomStringConvertible {
   /// The one-line log message.
-  public var description: String {
+  package var description: String {
     switch self {
     case .masterSwitched(let old, let new, let epoch, let isEarly, let generation, let evidence):
       "master is \(new)\(old.map { ", was \($0)" } ?? "") "

@@ -8,25 +8,25 @@ extension Action {
   /// A log event of a session command, with no suppressed events before it.
   @available(*, deprecated, message: "Use sessionNote(_:leftOut:).")
   @_disfavoredOverload
-  public static func sessionNote(_ note: SessionNote) -> Action { .sessionNote(note, leftOut: 0) }
+  package static func sessionNote(_ note: SessionNote) -> Action { .sessionNote(note, leftOut: 0) }
 }
 
 /// The most recent failovers, assembled from timelines and per-worker statistics.
 @available(*, deprecated, message: "Use FailoverReports.")
-public struct FailoverBook: Sendable {
+package struct FailoverBook: Sendable {
   private var current = FailoverReports()
 
   /// Creates an empty history.
-  public init() {}
+  package init() {}
 
   /// The reports, oldest first.
-  public var reports: [FailoverReport] { current.all }
+  package var reports: [FailoverReport] { current.all }
 
   /// Adds or updates a failover's timeline.
-  public mutating func record(_ timeline: FailoverTimeline) { current.record(timeline) }
+  package mutating func record(_ timeline: FailoverTimeline) { current.record(timeline) }
 
   /// Replaces one worker's statistics for a failover.
-  public mutating func record(_ new: FailoverFigures, shard: Int, failover number: UInt64) {
+  package mutating func record(_ new: FailoverFigures, shard: Int, failover number: UInt64) {
     current.recordAtEnd(new, shard: shard, failover: number)
   }
 }
@@ -34,7 +34,7 @@ public struct FailoverBook: Sendable {
 extension FailoverReports {
   /// Replaces one worker's statistics for a failover.
   @available(*, deprecated, renamed: "record(_:worker:failover:nowMilliseconds:)")
-  public mutating func record(
+  package mutating func record(
     _ new: FailoverFigures, shard: Int, failover number: UInt64, nowMilliseconds now: Int64
   ) -> Bool? {
     record(new, worker: shard, failover: number, nowMilliseconds: now)
@@ -50,51 +50,51 @@ extension FailoverReports {
 extension ProxyConfiguration {
   /// The maximum number of pending revocations.
   @available(*, deprecated, renamed: "pendingRevocationsMax")
-  public var denialsMax: Int {
+  package var denialsMax: Int {
     get { pendingRevocationsMax }
     set { pendingRevocationsMax = newValue }
   }
 
   /// The command rewrites, if any.
   @available(*, deprecated, renamed: "rewrites")
-  public var repairs: CommandRewrites? {
+  package var repairs: CommandRewrites? {
     get { rewrites }
     set { rewrites = newValue }
   }
 
   /// Returns one worker's share of the host's limits.
   @available(*, deprecated, renamed: "part(ofWorkers:)")
-  public func part(ofShards count: Int) -> ProxyConfiguration { part(ofWorkers: count) }
+  package func part(ofShards count: Int) -> ProxyConfiguration { part(ofWorkers: count) }
 }
 
 extension Worker {
   /// Enforces a revocation from another worker or from the old process.
   @available(*, deprecated, renamed: "enforce(_:isOwner:nowMilliseconds:)")
-  public func deny(_ revocation: PendingRevocation, isOwner: Bool, nowMilliseconds: Int64) {
+  package func deny(_ revocation: PendingRevocation, isOwner: Bool, nowMilliseconds: Int64) {
     enforce(revocation, isOwner: isOwner, nowMilliseconds: nowMilliseconds)
   }
 
   /// Stops enforcing a revocation.
   @available(*, deprecated, renamed: "stopEnforcing(_:)")
-  public func allow(_ revocation: PendingRevocation) { stopEnforcing(revocation) }
+  package func allow(_ revocation: PendingRevocation) { stopEnforcing(revocation) }
 
   /// Returns a client's supplementary groups.
   @available(*, deprecated, renamed: "host.groupsOf")
-  public var groupsOf: (ClientID) -> [UInt32] {
+  package var groupsOf: (ClientID) -> [UInt32] {
     get { host.groupsOf }
     set { host.groupsOf = newValue }
   }
 
   /// Returns the process statistics for `INFO`.
   @available(*, deprecated, renamed: "host.processFacts")
-  public var processFacts: () -> ProcessFacts {
+  package var processFacts: () -> ProcessFacts {
     get { host.processFacts }
     set { host.processFacts = newValue }
   }
 
   /// The failovers that `HOLDFAST.FAILOVERS` returns, oldest first.
   @available(*, deprecated, message: "Use host.reports.")
-  public var reports: [FailoverReport] {
+  package var reports: [FailoverReport] {
     get { host.reports.all }
     set {
       host.reports = FailoverReports()
@@ -108,12 +108,12 @@ extension Worker {
 
   /// Whether session revocations are waiting for a replica's confirmation.
   @available(*, deprecated, message: "Use hasOwnWork, which also covers other background work.")
-  public var isRetryingEnds: Bool { !sessions.backlog.revocationRetries.isEmpty }
+  package var isRetryingEnds: Bool { !sessions.backlog.revocationRetries.isEmpty }
 
   /// Passes each client's pending replies to `write`, which must accept all of them.
   @available(*, deprecated, message: "Return the number of bytes that are still unsent.")
   @_disfavoredOverload
-  public func takeClientOutput(_ write: (ClientID, inout [UInt8]) -> Void) {
+  package func takeClientOutput(_ write: (ClientID, inout [UInt8]) -> Void) {
     takeClientOutput { id, bytes -> Int in
       write(id, &bytes)
       return 0
@@ -123,7 +123,7 @@ extension Worker {
   /// Passes each link's pending commands to `write`, which must accept all of them.
   @available(*, deprecated, message: "Return the number of bytes written.")
   @_disfavoredOverload
-  public func takeLinkOutput(_ write: (LinkID, UnsafeRawBufferPointer) -> Void) {
+  package func takeLinkOutput(_ write: (LinkID, UnsafeRawBufferPointer) -> Void) {
     takeLinkOutput { id, bytes -> Int in
       write(id, bytes)
       return bytes.count
@@ -133,16 +133,16 @@ extension Worker {
 
 /// Command rewrites that correct drivers' mistakes.
 @available(*, deprecated, renamed: "CommandRewrites")
-public typealias Repairs = CommandRewrites
+package typealias Repairs = CommandRewrites
 
 /// The data path of one event loop.
 @available(*, deprecated, renamed: "Worker")
-public typealias Shard = Worker
+package typealias Shard = Worker
 
 /// A worker's log event.
 @available(*, deprecated, renamed: "WorkerNote")
-public typealias ShardNote = WorkerNote
+package typealias ShardNote = WorkerNote
 
 /// A worker's counters and gauges.
 @available(*, deprecated, renamed: "WorkerStatistics")
-public typealias ShardStatistics = WorkerStatistics
+package typealias ShardStatistics = WorkerStatistics

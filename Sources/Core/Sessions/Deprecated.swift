@@ -4,4 +4,4 @@
 
 /// A revocation that no replica has confirmed.
 @available(*, deprecated, renamed: "PendingRevocation")
-public typealias PendingDenial = PendingRevocation
+package typealias PendingDenial = PendingRevocation

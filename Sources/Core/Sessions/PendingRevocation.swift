@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// A revocation that no replica has confirmed, so a failover could undo it.
-public struct PendingRevocation: Sendable, Hashable {
+package struct PendingRevocation: Sendable, Hashable {
   /// A change of an epoch.
-  public struct Epoch: Sendable, Hashable {
+  package struct Epoch: Sendable, Hashable {
     /// The user, or empty for the global epoch.
-    public var user: [UInt8]
+    package var user: [UInt8]
     /// The revoked epoch, or empty if there was none.
-    public var former: [UInt8]
+    package var former: [UInt8]
     /// The new epoch.
-    public var current: [UInt8]
+    package var current: [UInt8]
     /// The stored id of the session that the logout spared, or empty.
-    public var spared: [UInt8]
+    package var spared: [UInt8]
 
     /// Creates an epoch change.
-    public init(user: [UInt8], former: [UInt8], current: [UInt8], spared: [UInt8] = []) {
+    package init(user: [UInt8], former: [UInt8], current: [UInt8], spared: [UInt8] = []) {
       self.user = user
       self.former = former
       self.current = current
@@ -34,26 +34,26 @@ public struct PendingRevocation: Sendable, Hashable {
   package var postponed: Postponed?
   /// The revoked index entries (see ``IndexMember``). Some contain credentials and must stay in
   /// memory; see ``withoutIDs``.
-  public var members: [[UInt8]]
+  package var members: [[UInt8]]
   /// Revoked entries that are known only by their handles. A retry looks them up in the user's
   /// indexes; if the user is unknown, they can only be refused on this host.
-  public var handlesAlone: [String] = []
+  package var handlesAlone: [String] = []
   /// The user whose entries were revoked, if ``epoch`` is nil. Empty if unknown.
-  public var user: [UInt8] = []
+  package var user: [UInt8] = []
   /// Whether ids are stored unhashed.
-  public var hasPlainIDs = false
+  package var hasPlainIDs = false
   /// The epoch change, if this is a `SESSION.LOGOUTALL`.
-  public var epoch: Epoch?
+  package var epoch: Epoch?
   /// Whether this logout of all users had finished, so that only a lost epoch needs another scan.
   package var wasComplete = false
   /// A Unix time. A key that was attached later is a new login, although its handle matches.
   package var attachedMillisecondsMax = Int64.max
   /// The delay before the revocation takes effect: the grace period of a regenerated session's old
   /// id.
-  public var delayMilliseconds: Int64
+  package var delayMilliseconds: Int64
 
   /// Creates a pending revocation.
-  public init(
+  package init(
     members: [[UInt8]], epoch: Epoch? = nil, delayMilliseconds: Int64 = 0,
     hasPlainIDs: Bool = false
   ) {
@@ -64,10 +64,10 @@ public struct PendingRevocation: Sendable, Hashable {
   }
 
   /// The handles that this host must refuse.
-  public var handles: [String] { members.map { IndexMember.handle(of: $0) } + handlesAlone }
+  package var handles: [String] { members.map { IndexMember.handle(of: $0) } + handlesAlone }
 
   /// Whether the revocation can be repeated on Redis.
-  public var isRetryable: Bool {
+  package var isRetryable: Bool {
     !members.isEmpty || epoch != nil || !user.isEmpty && !handlesAlone.isEmpty
   }
 
@@ -83,7 +83,7 @@ public struct PendingRevocation: Sendable, Hashable {
 
   /// A copy that is safe to write to a file, with handles in place of credentials. A hashed id is
   /// not a credential, but a framework's key ends with its cookie's id.
-  public var withoutIDs: PendingRevocation {
+  package var withoutIDs: PendingRevocation {
     var revocation = self
     if hasPlainIDs { revocation.epoch?.spared = [] }
     revocation.members = members.filter { !hasPlainIDs && IndexMember.isSession($0) }

@@ -2,9 +2,9 @@
 import RESP
 
 /// An encoded Redis command for the session database.
-public struct RedisCall: Sendable, Equatable {
+package struct RedisCall: Sendable, Equatable {
   /// Whether a call may be retried when its outcome is unknown.
-  public enum Replay: Sendable, Equatable {
+  package enum Replay: Sendable, Equatable {
     /// Changes nothing.
     case read
     /// Carries a token, version or nonce, so a retry returns the first attempt's result.
@@ -14,7 +14,7 @@ public struct RedisCall: Sendable, Equatable {
   }
 
   /// A script with its keys and arguments, or a plain command.
-  public enum Body: Sendable, Equatable {
+  package enum Body: Sendable, Equatable {
     /// `EVALSHA`. The script is loaded first if Redis does not have it.
     case script(Script, keys: [[UInt8]], arguments: [[UInt8]])
     /// Any other command, its name first.
@@ -24,16 +24,16 @@ public struct RedisCall: Sendable, Equatable {
   /// The encoded leading requests, then this one. Empty after ``forgetFrame()``.
   private var frame: [UInt8]
   /// The script that it runs.
-  public private(set) var script: Script?
+  package private(set) var script: Script?
   /// The number of keys, which start at the fourth argument.
-  public let keyCount: Int
+  package let keyCount: Int
   /// See ``Replay``.
-  public let replay: Replay
+  package let replay: Replay
   /// Whether it writes. Such a call waits for a write fence.
-  public let isWrite: Bool
+  package let isWrite: Bool
   /// Whether its reply acknowledges a write, by this call or an earlier one. The reply is held
   /// until that write is sufficiently durable.
-  public internal(set) var acknowledgesWrite: Bool
+  package internal(set) var acknowledgesWrite: Bool
   /// Whether the session command continues if this call fails.
   private(set) var isOptional = false
   /// Whether a ``SessionStep/confirm(timeoutMilliseconds:)`` must cover this call.
@@ -68,12 +68,12 @@ public struct RedisCall: Sendable, Equatable {
 
   /// The number of requests pipelined before this call. Pass each of their replies to
   /// ``SessionOperation/receivedLead(_:)``.
-  public var leadCount: Int { lead.count }
+  package var leadCount: Int { lead.count }
   /// The size of the request without the leading ones.
-  public var byteCount: Int { frame.count - lead.byteCount }
+  package var byteCount: Int { frame.count - lead.byteCount }
 
   /// Passes each request in order, the call itself last. They are empty after ``forgetFrame()``.
-  public func forEachRequest(_ body: (UnsafeRawBufferPointer, _ isLead: Bool) -> Void) {
+  package func forEachRequest(_ body: (UnsafeRawBufferPointer, _ isLead: Bool) -> Void) {
     frame.withUnsafeBytes { bytes in
       func part(_ range: Range<Int>, isLead: Bool) {
         body(UnsafeRawBufferPointer(rebasing: bytes[range]), isLead)
@@ -90,7 +90,7 @@ public struct RedisCall: Sendable, Equatable {
   }
 
   /// Encodes a call.
-  public init(_ body: Body, replay: Replay, isWrite: Bool) {
+  package init(_ body: Body, replay: Replay, isWrite: Bool) {
     switch body {
     case .command(let arguments):
       var frame: [UInt8] = []
@@ -234,7 +234,7 @@ public struct RedisCall: Sendable, Equatable {
   private static let digits = (0...9).map { bytes($0) }
 
   /// Frees the encoded request after it was sent. The sender keeps its own copy for retries.
-  public mutating func forgetFrame() {
+  package mutating func forgetFrame() {
     frame = []
     target = .anyShard
     lead.byteCount = 0

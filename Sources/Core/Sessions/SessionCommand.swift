@@ -2,38 +2,38 @@
 import RESP
 
 /// The static description of a session command.
-public final class SessionCommand: Sendable {
+package final class SessionCommand: Sendable {
   /// The commands, in the order of `SESSION.HELP`.
-  public enum Kind: UInt8, Sendable, CaseIterable {
+  package enum Kind: UInt8, Sendable, CaseIterable {
     case create, get, set, touch, regenerate, destroy, bind
     case list, kill, logoutAll, attach, `import`, login, stats, sweep
     case lock, extend, unlock, help
   }
 
   /// The command that this value describes.
-  public let kind: Kind
+  package let kind: Kind
   /// Its name in upper case.
-  public let name: String
+  package let name: String
   /// Its arguments, as `SESSION.HELP` shows them.
-  public let usage: String
+  package let usage: String
   /// Its effect, reply and errors, as `SESSION.HELP` shows them.
-  public let summary: String
+  package let summary: String
   /// The allowed number of arguments, including the command name.
-  public let arity: ClosedRange<Int>
+  package let arity: ClosedRange<Int>
   /// Whether it may write.
-  public let isWrite: Bool
+  package let isWrite: Bool
 
   /// The argument index of the framework key that the command deletes, or attaches for a later
   /// logout to delete. Nil if the command takes no such key.
-  public var keyPlace: Int? { kind == .attach ? 2 : kind == .import ? 1 : nil }
+  package var keyPlace: Int? { kind == .attach ? 2 : kind == .import ? 1 : nil }
   /// Whether that key's data can be read afterwards.
-  public var revealsKey: Bool { kind == .import }
+  package var revealsKey: Bool { kind == .import }
 
   /// Whether the command sends its normal reply even if no replica confirms the write in time. That
   /// reply has a new id, without which the session would be lost, or reports a `pending`
   /// revocation. With in-sync durability, `SESSION.CREATE` still fails if a promotable replica is
   /// up but none has the write.
-  public var answersUnconfirmed: Bool {
+  package var answersUnconfirmed: Bool {
     switch kind {
     case .create, .import, .regenerate, .destroy, .kill, .logoutAll: true
     case .get, .set, .touch, .bind, .list, .attach, .login, .stats, .sweep, .lock, .extend, .unlock,
@@ -46,15 +46,15 @@ public final class SessionCommand: Sendable {
   package var isRevocation: Bool { kind == .destroy || kind == .kill || kind == .logoutAll }
 
   /// The command of this kind.
-  public static func of(_ kind: Kind) -> SessionCommand { all[Int(kind.rawValue)] }
+  package static func of(_ kind: Kind) -> SessionCommand { all[Int(kind.rawValue)] }
 
   /// The command of this name, in any case; nil for an unknown one.
-  public static func named(_ name: UnsafeRawBufferPointer) -> SessionCommand? {
+  package static func named(_ name: UnsafeRawBufferPointer) -> SessionCommand? {
     all.first { $0.nameBytes.withUnsafeBytes { name.isKeyword($0) } }
   }
 
   /// The command of this name, in any case; nil for an unknown one.
-  public static func named(_ name: [UInt8]) -> SessionCommand? {
+  package static func named(_ name: [UInt8]) -> SessionCommand? {
     name.withUnsafeBytes { named($0) }
   }
 
@@ -78,7 +78,7 @@ public final class SessionCommand: Sendable {
     + "[LIMIT n EVICT|REJECT]"
 
   /// All session commands, in the order of `SESSION.HELP`.
-  public static let all = [
+  package static let all = [
     SessionCommand(
       .create, "data [ID id] [LOGIN] [IFNOTREVOKED] " + createOptions, 2...22, writes: true,
       "Creates a session. Returns its id, its version, the handles of evicted sessions and "
@@ -196,7 +196,7 @@ public final class SessionCommand: Sendable {
   ]
 
   /// The argument that selects all users.
-  public static let everybody = "*"
+  package static let everybody = "*"
 
   /// Usage and summary.
   var help: String { "\(name)\(usage.isEmpty ? "" : " ")\(usage)\n    \(summary)\n" }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The settings for sessions.
-public struct SessionConfiguration: Sendable, Equatable {
+package struct SessionConfiguration: Sendable, Equatable {
   /// How a session's id appears in Redis' keys.
-  public enum IDStorage: String, Sendable, CaseIterable {
+  package enum IDStorage: String, Sendable, CaseIterable {
     /// As its SHA-256, so that a dump, `MONITOR` or the slow log reveals no valid cookie.
     case hashed
     /// Unchanged, for sites that look up a cookie's session manually.
@@ -11,49 +11,49 @@ public struct SessionConfiguration: Sendable, Equatable {
   }
 
   /// The database that holds sessions.
-  public var database: Int64 = 1
+  package var database: Int64 = 1
   /// The prefix of all keys, which may be empty.
-  public var prefix = ""
+  package var prefix = ""
   /// See ``IDStorage``.
-  public var idStorage = IDStorage.hashed
+  package var idStorage = IDStorage.hashed
   /// The idle timeout.
-  public var idleSeconds: Int64 = 7200
+  package var idleSeconds: Int64 = 7200
   /// The absolute lifetime.
-  public var absoluteSeconds: Int64 = 86_400
+  package var absoluteSeconds: Int64 = 86_400
   /// How much of the idle time must have passed before a read writes the new expiry, in percent.
-  public var slidingPercent: Int64 = 5
+  package var slidingPercent: Int64 = 5
   /// How long the old id of a regenerated session still leads to its successor.
-  public var graceMilliseconds: Int64 = 5000
+  package var graceMilliseconds: Int64 = 5000
   /// How long a revocation or regeneration waits for a replica.
-  public var confirmationMilliseconds: Int64 = 100
+  package var confirmationMilliseconds: Int64 = 100
   /// The minimum lifetime of a tombstone, which must outlast any request in flight.
-  public var tombstoneSeconds: Int64 = 300
+  package var tombstoneSeconds: Int64 = 300
   /// Data of this size or more is compressed.
-  public var compressionBytesMin = 1024
+  package var compressionBytesMin = 1024
   /// The zlib compression level: 1 is fastest, 9 smallest.
-  public var compressionLevel = 6
+  package var compressionLevel = 6
   /// The keys that encrypt data in Redis.
-  public var encryptionKeys = EncryptionKeys()
+  package var encryptionKeys = EncryptionKeys()
   /// Maximum size of the data before compression.
-  public var dataBytesMax = 512 << 10
+  package var dataBytesMax = 512 << 10
   /// Maximum size of `META`.
-  public var metaBytesMax = 4096
+  package var metaBytesMax = 4096
   /// Maximum length of a user ID.
-  public var userBytesMax = 256
+  package var userBytesMax = 256
   /// Maximum sessions per user. A new session evicts the oldest.
-  public var perUserMax: Int64 = 1000
+  package var perUserMax: Int64 = 1000
   /// How long writes to a framework's revoked session are refused. 0 disables this.
-  public var erasedMilliseconds: Int64 = 0
+  package var erasedMilliseconds: Int64 = 0
   /// How long daily statistics are kept.
-  public var statisticsDays: Int64 = 7
+  package var statisticsDays: Int64 = 7
   /// Maximum previously unknown users counted by name per day, and half as many for names that only
   /// fail. The rest share one counter.
-  public var countedUsersMax = 100_000
+  package var countedUsersMax = 100_000
   /// Keys per second that a scan examines without `RATE`.
-  public var scanKeysPerSecond: Int64 = 5000
+  package var scanKeysPerSecond: Int64 = 5000
   /// Whether sessions are stored in a cluster, where a command's keys may be on several shards.
   package var isCluster = false
 
   /// The defaults.
-  public init() {}
+  package init() {}
 }

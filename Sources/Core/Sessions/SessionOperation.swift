@@ -271,7 +271,7 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
 }
 
 /// A log event from a session command. It identifies sessions by handle.
-public enum SessionNote: Sendable, Equatable {
+package enum SessionNote: Sendable, Equatable {
   /// A session was used outside its binding, or without `IP`. If enforced, the command was refused.
   case bindingMismatch(handle: String, address: String?, isEnforced: Bool)
 }

@@ -2,7 +2,7 @@
 import RESP
 
 /// The reply to a session command.
-public enum SessionReply: Sendable, Equatable {
+package enum SessionReply: Sendable, Equatable {
   /// One value.
   case value(RESPValue)
   /// An array in this order in RESP2, and a map with these names in RESP3.
@@ -14,14 +14,14 @@ public enum SessionReply: Sendable, Equatable {
   case error(String)
 
   /// A named value in a reply.
-  public struct Field: Sendable, Equatable {
+  package struct Field: Sendable, Equatable {
     /// Its name in RESP3.
-    public var name: String
+    package var name: String
     /// Its value, or null if absent.
-    public var value: RESPValue
+    package var value: RESPValue
 
     /// Creates a field.
-    public init(_ name: String, _ value: RESPValue) {
+    package init(_ name: String, _ value: RESPValue) {
       self.name = name
       self.value = value
     }
@@ -45,7 +45,7 @@ extension SessionReply {
   }
 
   /// Appends the reply in the given protocol version.
-  public func write(into bytes: inout [UInt8], _ version: RESPVersion) {
+  package func write(into bytes: inout [UInt8], _ version: RESPVersion) {
     switch self {
     case .value(let value): bytes.write(value, version)
     case .fields(let fields): Self.write(fields, &bytes, version)

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Tracks a single Redis without sentinels, which is used while it reports the master role.
-public struct FixedTracker: Tracker, MonitorTracker {
+package struct FixedTracker: Tracker, MonitorTracker {
   /// Times, in milliseconds.
-  public struct Configuration: Sendable {
+  package struct Configuration: Sendable {
     /// The probe interval while the node is healthy.
-    public var probeMilliseconds: Int64 = 1500
+    package var probeMilliseconds: Int64 = 1500
     /// The probe interval while the node is unusable or writes are paused.
-    public var urgentProbeMilliseconds: Int64 = 100
+    package var urgentProbeMilliseconds: Int64 = 100
     /// The master that the previous process last saw.
     package var savedMaster: SeenMaster?
 
     /// The defaults.
-    public init() {}
+    package init() {}
   }
 
   /// The last published view.
-  public private(set) var view = MasterView.initial
+  package private(set) var view = MasterView.initial
   private let address: NodeAddress
   private let configuration: Configuration
   private var isProbing = false
@@ -33,13 +33,13 @@ public struct FixedTracker: Tracker, MonitorTracker {
   private var addressFence = AddressFence()
 
   /// Creates a tracker for the node at this address.
-  public init(address: NodeAddress, configuration: Configuration = Configuration()) {
+  package init(address: NodeAddress, configuration: Configuration = Configuration()) {
     self.address = address
     self.configuration = configuration
   }
 
   /// The view; a fixed node has no sentinels.
-  public var status: TrackerStatus {
+  package var status: TrackerStatus {
     var status = TrackerStatus(view: view)
     let seen: SeenMaster? = lastMaster.map { SeenMaster(address: address, identity: $0, shard: 0) }
     status.seenMasters = [seen ?? configuration.savedMaster].compactMap { $0 }
@@ -49,7 +49,7 @@ public struct FixedTracker: Tracker, MonitorTracker {
   package var hold: MasterHold? { nil }
 
   /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
-  public mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
+  package mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
     process(.observed(event), nowMilliseconds: nowMilliseconds).compactMap(TrackerAction.init)
   }
 

@@ -5,9 +5,9 @@
 /// The tracker only composes state machines. Each one owns its state, reads a snapshot of the
 /// others' results, and returns its effects. Every event ends with the same reconciliation steps,
 /// so the outcome does not depend on the order in which facts arrive.
-public struct MasterTracker: Tracker, MonitorTracker {
+package struct MasterTracker: Tracker, MonitorTracker {
   /// While a node has this key, fast failover is suspended: Redis is being restarted on purpose.
-  public static let maintenanceKey = "holdfast:maintenance"
+  package static let maintenanceKey = "holdfast:maintenance"
 
   private var configuration: TrackerConfiguration
   private var sentinels: SentinelSet
@@ -32,24 +32,24 @@ public struct MasterTracker: Tracker, MonitorTracker {
   private var effects = Effects()
 
   /// Creates a tracker that starts from the configured seeds.
-  public init(configuration: TrackerConfiguration) {
+  package init(configuration: TrackerConfiguration) {
     self.configuration = configuration
     sentinels = SentinelSet(seeds: configuration.seeds)
   }
 
   /// The last published view.
-  public var view: MasterView { publisher.view }
+  package var view: MasterView { publisher.view }
 
   package var hold: MasterHold? { restartWatch.hold }
 
   /// A snapshot for operators.
-  public var status: TrackerStatus {
+  package var status: TrackerStatus {
     let input = input()
     return .init(input, fastFailovers: fastFailover.count, publisher: publisher)
   }
 
   /// Handles an event and returns the actions to perform, in order. `nowMilliseconds` is monotonic.
-  public mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
+  package mutating func handle(_ event: TrackerEvent, nowMilliseconds: Int64) -> [TrackerAction] {
     process(.observed(event), nowMilliseconds: nowMilliseconds).compactMap(TrackerAction.init)
   }
 

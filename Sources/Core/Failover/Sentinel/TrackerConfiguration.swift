@@ -4,7 +4,7 @@
 ///
 /// This saves about a second in each failover. If the leader dies within that second, the others
 /// may keep the old master, and the writes since the promotion are lost.
-public enum EarlyCutOver: String, Sendable, CaseIterable {
+package enum EarlyCutOver: String, Sendable, CaseIterable {
   /// Always wait for a second sentinel to report the new master.
   case never
   /// Only if a quorum marked the old master as down.
@@ -23,7 +23,7 @@ public enum EarlyCutOver: String, Sendable, CaseIterable {
 }
 
 /// Whether to trigger a failover before Sentinel's `down-after-milliseconds` expires.
-public enum FastFailoverMode: String, Sendable, CaseIterable {
+package enum FastFailoverMode: String, Sendable, CaseIterable {
   /// Leave failure detection to Sentinel.
   case never
   /// When the master's host refuses connections, which proves that the process is gone.
@@ -32,7 +32,7 @@ public enum FastFailoverMode: String, Sendable, CaseIterable {
 
 /// What happens to requests while failover is impossible, for example without a quorum or a
 /// replica.
-public enum WhenHopeless: String, Sendable, CaseIterable {
+package enum WhenHopeless: String, Sendable, CaseIterable {
   /// They wait as usual, because an operator may be fixing the problem.
   case wait
   /// They fail immediately with the reason.
@@ -40,44 +40,44 @@ public enum WhenHopeless: String, Sendable, CaseIterable {
 }
 
 /// The settings of a ``MasterTracker``. Times are in milliseconds.
-public struct TrackerConfiguration: Sendable {
+package struct TrackerConfiguration: Sendable {
   /// The name under which the sentinels monitor the master.
-  public var masterName: String
+  package var masterName: String
   /// The first sentinels to ask; never dropped.
-  public var seeds: [NodeAddress]
+  package var seeds: [NodeAddress]
   /// The maximum number of monitored sentinels. Seeds count, but are always monitored.
-  public var sentinelsMax = 32
+  package var sentinelsMax = 32
   /// The poll interval while everything is healthy.
-  public var pollMilliseconds: Int64 = 4500
+  package var pollMilliseconds: Int64 = 4500
   /// The master's probe interval while everything is healthy.
-  public var probeMilliseconds: Int64 = 1500
+  package var probeMilliseconds: Int64 = 1500
   /// The interval for an awaited or suspect node, and for a sentinel without a subscription.
-  public var urgentProbeMilliseconds: Int64 = 100
+  package var urgentProbeMilliseconds: Int64 = 100
   /// How long polling stays urgent after an event.
-  public var urgentMilliseconds: Int64 = 3000
+  package var urgentMilliseconds: Int64 = 3000
   /// How long a majority must report a lower epoch, over two polls, before it is accepted.
-  public var resetMilliseconds: Int64 = 3000
+  package var resetMilliseconds: Int64 = 3000
   /// What happens to requests while failover is impossible.
-  public var whenHopeless = WhenHopeless.fail
+  package var whenHopeless = WhenHopeless.fail
   /// How long failover must be impossible before that is reported.
-  public var hopelessAfterMilliseconds: Int64 = 1500
+  package var hopelessAfterMilliseconds: Int64 = 1500
   /// At startup, how long to wait for other sentinels after the first reply.
-  public var settleMilliseconds: Int64 = 200
+  package var settleMilliseconds: Int64 = 200
   /// After this much silence, a sentinel is tried at the address that others list for it.
-  public var movedMilliseconds: Int64 = 30_000
+  package var movedMilliseconds: Int64 = 30_000
   /// A discovered sentinel that is neither reachable nor listed is forgotten after this time.
-  public var forgetMilliseconds: Int64 = 60_000
+  package var forgetMilliseconds: Int64 = 60_000
   /// Whether a promoted replica is used before a sentinel reports it.
-  public var earlyCutOver = EarlyCutOver.always
+  package var earlyCutOver = EarlyCutOver.always
   /// How long such a replica accepts writes without a majority's confirmation. The leader checks
   /// the replica once a second, and then informs the others.
-  public var provisionalMilliseconds = Self.usualProvisionalMilliseconds
+  package var provisionalMilliseconds = Self.usualProvisionalMilliseconds
   /// The default of ``provisionalMilliseconds``.
-  public static let usualProvisionalMilliseconds: Int64 = 1200
+  package static let usualProvisionalMilliseconds: Int64 = 1200
   /// Whether to trigger a failover when the master is provably dead.
-  public var fastFailover = FastFailoverMode.never
+  package var fastFailover = FastFailoverMode.never
   /// This host's extra delay before a fast failover, because all hosts see the same crash.
-  public var fastFailoverDelayMilliseconds: Int64 = 0
+  package var fastFailoverDelayMilliseconds: Int64 = 0
   /// Nil unless a master whose host is silent is replaced.
   package var hostLoss: HostLossTiming?
   /// Whether replicas are also repointed in a switchover that another client has requested.
@@ -85,13 +85,13 @@ public struct TrackerConfiguration: Sendable {
   /// The master that the previous process last saw.
   package var savedMaster: SeenMaster?
   /// How long requests wait for a master.
-  public var waitMilliseconds: Int64 = 15_000
+  package var waitMilliseconds: Int64 = 15_000
   /// How long to wait for an unreachable leader, even if requests time out sooner. It may still
   /// promote its replica, and writes to the old master would then be lost.
   var leaderTimeoutMilliseconds: Int64 { max(waitMilliseconds, 15_000) }
 
   /// Creates the default settings for this master and these seeds.
-  public init(masterName: String, seeds: [NodeAddress]) {
+  package init(masterName: String, seeds: [NodeAddress]) {
     self.masterName = masterName
     self.seeds = seeds
   }

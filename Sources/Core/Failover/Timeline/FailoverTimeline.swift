@@ -2,9 +2,9 @@
 
 /// The steps of one failover, or of an outage without a failover. Times are milliseconds of the
 /// monotonic clock, and nil if the step did not happen or was not observed.
-public struct FailoverTimeline: Sendable, Equatable {
+package struct FailoverTimeline: Sendable, Equatable {
   /// What made the master change.
-  public enum Kind: String, Sendable, Equatable {
+  package enum Kind: String, Sendable, Equatable {
     /// Started by `SENTINEL FAILOVER`.
     case planned
     /// A quorum marked the master as down.
@@ -19,7 +19,7 @@ public struct FailoverTimeline: Sendable, Equatable {
   }
 
   /// What the new master has of the old one's writes.
-  public enum History: String, Sendable, Equatable {
+  package enum History: String, Sendable, Equatable {
     /// All but the very last writes, if any are missing.
     case continued
     /// Writes from before the failover are missing: the replica lagged, or had just restarted with
@@ -36,7 +36,7 @@ public struct FailoverTimeline: Sendable, Equatable {
   }
 
   /// How it ended.
-  public enum Outcome: String, Sendable, Equatable {
+  package enum Outcome: String, Sendable, Equatable {
     /// It has not ended.
     case underway
     /// Another node (or process) is master.
@@ -52,9 +52,9 @@ public struct FailoverTimeline: Sendable, Equatable {
   }
 
   /// Increases with each failover since the daemon started.
-  public var number: UInt64
+  package var number: UInt64
   /// What made the master change.
-  public var kind: Kind
+  package var kind: Kind
   /// Whether `redis.address` now points to a different node, or this host has switched to another
   /// cluster. If so, ``kind`` is `unknown`.
   package var isMove = false
@@ -65,39 +65,39 @@ public struct FailoverTimeline: Sendable, Equatable {
   /// The kind as reports show it.
   package var kindName: String { isMove ? "move" : kind.rawValue }
   /// The old master; nil if the daemon started during the outage.
-  public var oldAddress: NodeAddress?
+  package var oldAddress: NodeAddress?
   /// The new master; nil until the switch.
-  public var newAddress: NodeAddress?
+  package var newAddress: NodeAddress?
   /// The old generation.
-  public var oldGeneration: UInt64
+  package var oldGeneration: UInt64
   /// The new generation; nil until the switch.
-  public var newGeneration: UInt64?
+  package var newGeneration: UInt64?
   /// The new master's config epoch; nil until a sentinel reports it.
-  public var epoch: UInt64?
+  package var epoch: UInt64?
 
   /// The first failed link, `+sdown`, `+odown` or `+try-failover`, whichever came first.
-  public var firstSignMilliseconds: Int64?
+  package var firstSignMilliseconds: Int64?
   /// The first `+odown`.
-  public var objectivelyDownMilliseconds: Int64?
+  package var objectivelyDownMilliseconds: Int64?
   /// This host requested a fast failover.
-  public var hastenedMilliseconds: Int64?
+  package var hastenedMilliseconds: Int64?
   /// Writes began to wait.
-  public var fencedMilliseconds: Int64?
+  package var fencedMilliseconds: Int64?
   /// The leader chose a replica.
-  public var selectedMilliseconds: Int64?
+  package var selectedMilliseconds: Int64?
   /// The selected replica reported the master role.
-  public var promotionSeenMilliseconds: Int64?
+  package var promotionSeenMilliseconds: Int64?
   /// The new master was published to the workers.
-  public var cutOverMilliseconds: Int64?
+  package var cutOverMilliseconds: Int64?
   /// Writes began to wait again, as no majority had confirmed the promotion.
-  public var doubtedMilliseconds: Int64?
+  package var doubtedMilliseconds: Int64?
   /// The sentinels confirmed the new master.
-  public var confirmedMilliseconds: Int64?
+  package var confirmedMilliseconds: Int64?
   /// The failover ended: a majority reports the new master, or the old one stays.
-  public var endedMilliseconds: Int64?
+  package var endedMilliseconds: Int64?
 
   /// The time of the earliest known step.
-  public var startMilliseconds: Int64? {
+  package var startMilliseconds: Int64? {
     firstSignMilliseconds
       ?? [
         objectivelyDownMilliseconds, hastenedMilliseconds, fencedMilliseconds, selectedMilliseconds,
@@ -106,17 +106,17 @@ public struct FailoverTimeline: Sendable, Equatable {
   }
 
   /// How it ended.
-  public var outcome: Outcome
+  package var outcome: Outcome
   /// Why the master was switched, or was not, in plain words.
-  public var evidence: String
+  package var evidence: String
   /// What the new master has of the old one's writes.
-  public var history = History.continued
+  package var history = History.continued
   /// Bytes of the old master's history that the new one lacks; nil if unknown. Writes after the
   /// last probe of the old master are not counted.
-  public var possiblyLostBytes: Int64?
+  package var possiblyLostBytes: Int64?
 
   /// Creates a timeline without any steps.
-  public init(number: UInt64, kind: Kind, oldAddress: NodeAddress?, oldGeneration: UInt64) {
+  package init(number: UInt64, kind: Kind, oldAddress: NodeAddress?, oldGeneration: UInt64) {
     self.number = number
     self.kind = kind
     self.oldAddress = oldAddress

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Access rules by the user and groups of a client's process.
-public struct AccessPolicy: Sendable, Equatable {
+package struct AccessPolicy: Sendable, Equatable {
   /// Kinds of commands.
-  public enum Kind: String, Sendable, CaseIterable {
+  package enum Kind: String, Sendable, CaseIterable {
     /// Changes nothing.
     case read
     /// Changes data, or is unknown.
@@ -15,50 +15,50 @@ public struct AccessPolicy: Sendable, Equatable {
   }
 
   /// What the clients of some users or groups may do.
-  public struct Rule: Sendable, Equatable {
+  package struct Rule: Sendable, Equatable {
     /// The rule's original text, for error messages.
-    public var text: String
+    package var text: String
     /// The users that it applies to.
-    public var uids: Set<UInt32> = []
+    package var uids: Set<UInt32> = []
     /// The groups that it applies to.
-    public var gids: Set<UInt32> = []
+    package var gids: Set<UInt32> = []
     /// The allowed kinds of commands.
-    public var kinds: Set<Kind> = []
+    package var kinds: Set<Kind> = []
     /// Further commands that are allowed, in upper case; subcommands as `CONFIG|GET`.
-    public var commands: Set<String> = []
+    package var commands: Set<String> = []
     /// The allowed key prefixes; empty allows every key.
-    public var keyPrefixes: [[UInt8]] = []
+    package var keyPrefixes: [[UInt8]] = []
     /// The allowed databases; empty allows all.
-    public var databases: Set<Int> = []
+    package var databases: Set<Int> = []
     /// The allowed session namespaces, with `-` for the unnamed one; empty allows all.
-    public var namespaces: Set<String> = []
+    package var namespaces: Set<String> = []
     /// The maximum number of connections in this worker, if the rule sets one.
-    public var connectionsMax: Int?
+    package var connectionsMax: Int?
     /// The maximum number of unanswered requests per connection, if the rule sets one.
-    public var requestsMax: Int?
+    package var requestsMax: Int?
     /// The maximum bytes of unanswered requests per connection, if the rule sets a limit.
-    public var bytesMax: Int?
+    package var bytesMax: Int?
 
     /// A rule that allows nothing yet.
-    public init(text: String) { self.text = text }
+    package init(text: String) { self.text = text }
   }
 
   /// All rules. The first one that matches a client applies.
-  public var rules: [Rule] = []
+  package var rules: [Rule] = []
   /// Users who may administer.
-  public var adminUIDs: Set<UInt32> = []
+  package var adminUIDs: Set<UInt32> = []
   /// Groups whose members may administer.
-  public var adminGIDs: Set<UInt32> = []
+  package var adminGIDs: Set<UInt32> = []
 
   /// Creates a policy without rules or administrators.
-  public init() {}
+  package init() {}
 
   /// Whether a client's groups must be known when it connects: a rule names a group, or has a
   /// connection limit from which administrators are exempt.
-  public var needsGroups: Bool { rules.contains { !$0.gids.isEmpty || $0.connectionsMax != nil } }
+  package var needsGroups: Bool { rules.contains { !$0.gids.isEmpty || $0.connectionsMax != nil } }
 
   /// Returns the index of the first rule that matches a client, if any.
-  public func rule(for peer: Peer?, groups: [UInt32]) -> Int? {
+  package func rule(for peer: Peer?, groups: [UInt32]) -> Int? {
     guard let peer else { return nil }
     return rules.firstIndex { rule in
       rule.uids.contains(peer.uid) || rule.gids.contains(peer.gid)
@@ -79,7 +79,7 @@ public struct AccessPolicy: Sendable, Equatable {
   }
 
   /// Whether a client may administer.
-  public func isAdministrator(_ peer: Peer?, groups: [UInt32]) -> Bool {
+  package func isAdministrator(_ peer: Peer?, groups: [UInt32]) -> Bool {
     guard let peer else { return false }
     if adminUIDs.contains(peer.uid) || adminGIDs.contains(peer.gid) { return true }
     if groups.contains(where: adminGIDs.contains) { return true }

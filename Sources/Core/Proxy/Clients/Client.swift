@@ -4,7 +4,7 @@ import RESP
 /// An app's connection: its input, its pending replies, and what it waits for.
 ///
 /// Other modules use this type only as part of ``ClientID``.
-public final class Client {
+package final class Client {
   /// Why a client's next command has to wait.
   enum Block: Hashable {
     /// No verified master, or no link to it yet.

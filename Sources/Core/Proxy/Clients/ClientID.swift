@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Names a client's connection.
-public typealias ClientID = SlotID<Client>
+package typealias ClientID = SlotID<Client>
 
 extension SlotID<Client> {
   /// A placeholder for commands that the daemon sends itself.

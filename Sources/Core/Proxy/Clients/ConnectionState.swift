@@ -14,7 +14,7 @@ extension Client {
 }
 
 /// The client state that is passed to the new process with its connection.
-public struct ConnectionState: Equatable, Sendable {
+package struct ConnectionState: Equatable, Sendable {
   static let inputBytesMax = 64 << 10
 
   var version = RESPVersion.two
@@ -26,13 +26,13 @@ public struct ConnectionState: Equatable, Sendable {
   /// Unprocessed input.
   var input: [UInt8] = []
   /// Replies that the kernel has not accepted. The new process writes them first.
-  public var output: [UInt8] = []
+  package var output: [UInt8] = []
   /// The deadline of the first command in `input` if it has already waited, on the monotonic clock.
   var deadlineMilliseconds: Int64 = 0
   /// When that command stops blocking, if it was interrupted.
   var blockedUntilMilliseconds: Int64?
   /// The locks that it holds.
-  public var locks: [HeldLock] = []
+  package var locks: [HeldLock] = []
 
   init(_ client: Client, _ configuration: ProxyConfiguration) {
     version = client.version
@@ -48,7 +48,7 @@ public struct ConnectionState: Equatable, Sendable {
   }
 
   /// Returns nil for an unknown format, which another release may send.
-  public init?(_ value: RESPValue) {
+  package init?(_ value: RESPValue) {
     guard let fields = value.elements, fields.count == 10,
       let version = fields[0].integerValue.flatMap({ RESPVersion(rawValue: UInt8(clamping: $0)) }),
       case .bulk(let name) = fields[2], case .bulk(let libraryName) = fields[3],
@@ -69,7 +69,7 @@ public struct ConnectionState: Equatable, Sendable {
   }
 
   /// The serialized state.
-  public var value: RESPValue {
+  package var value: RESPValue {
     .array([
       .integer(Int64(version.rawValue)), database.map { .count($0) } ?? .null, .bulk(name),
       .bulk(libraryName), .bulk(libraryVersion), .bulk(input), .bulk(output),

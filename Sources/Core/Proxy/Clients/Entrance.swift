@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The listener through which a client connected.
-public enum Entrance: Sendable, CaseIterable {
+package enum Entrance: Sendable, CaseIterable {
   /// The Unix-domain socket.
   case socket
   /// The TCP listener.

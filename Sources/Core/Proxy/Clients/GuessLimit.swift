@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Clients whose password guesses are counted together: those of one user, if the user is known.
-public enum GuessSource: Hashable, Sendable {
+package enum GuessSource: Hashable, Sendable {
   /// All clients of the TCP listener.
   case tcp
   /// The processes of this user at the Unix-domain socket.
@@ -12,9 +12,9 @@ public enum GuessSource: Hashable, Sendable {
 ///
 /// Only distinct wrong passwords count, so an app that keeps sending an old password does not lock
 /// out other clients.
-public struct GuessLimit: Sendable {
+package struct GuessLimit: Sendable {
   /// What to do with a password that a client sends.
-  public enum Verdict: Equatable, Sendable {
+  package enum Verdict: Equatable, Sendable {
     /// Check whether the password is right.
     case look
     /// The password was wrong before.
@@ -38,7 +38,7 @@ public struct GuessLimit: Sendable {
   private var known: [Int] = []
 
   /// Creates a limit with no guesses counted.
-  public init() {}
+  package init() {}
 
   /// - Parameter digest: A per-process hash of the given password and the correct one.
   mutating func verdict(_ source: GuessSource, _ digest: Int, now: Int64) -> Verdict {

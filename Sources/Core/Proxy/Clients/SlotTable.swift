@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Identifies an element of a table. The id of a removed element never matches its successor.
-public struct SlotID<Element>: Hashable, Sendable {
+package struct SlotID<Element>: Hashable, Sendable {
   /// The element's index.
-  public let slot: Int32
+  package let slot: Int32
   /// Distinguishes the elements that have had this index.
-  public let serial: UInt32
+  package let serial: UInt32
 
   /// An id; only tests make their own.
-  public init(slot: Int32, serial: UInt32) {
+  package init(slot: Int32, serial: UInt32) {
     self.slot = slot
     self.serial = serial
   }

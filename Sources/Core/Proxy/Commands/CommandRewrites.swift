@@ -5,20 +5,20 @@ import Sessions
 /// Command rewrites that correct drivers' mistakes, for keys with the given prefixes.
 ///
 /// A rewritten command becomes a `SET` with a TTL, or an `EVAL` of one of two scripts.
-public struct CommandRewrites: Sendable, Equatable {
+package struct CommandRewrites: Sendable, Equatable {
   /// Prefixes of keys whose plain `SET` gets a TTL, so that a session cannot live forever.
-  public var ttlPrefixes: [[UInt8]] = []
+  package var ttlPrefixes: [[UInt8]] = []
   /// The TTL for ``ttlPrefixes``.
-  public var ttlSeconds: Int64 = 7200
+  package var ttlSeconds: Int64 = 7200
   /// Prefixes of keys that a late write must not bring back after `DEL` or `UNLINK`: a slow request
   /// may write its session long after the logout.
-  public var tombstonePrefixes: [[UInt8]] = []
+  package var tombstonePrefixes: [[UInt8]] = []
   /// How long writes to a deleted key are ignored.
-  public var tombstoneSeconds: Int64 = 30
+  package var tombstoneSeconds: Int64 = 30
   var isCluster = false
 
   /// Creates rewrites that change nothing.
-  public init() {}
+  package init() {}
 
   /// The key of a deleted key's tombstone. Tombstones are stored in Redis so that they apply to all
   /// hosts, and their prefix keeps them out of scans for sessions.

@@ -2,7 +2,7 @@
 import Sessions
 
 /// Whether a command may be retried when its first outcome is unknown.
-public enum ReplayClass: UInt8, Sendable, CaseIterable {
+package enum ReplayClass: UInt8, Sendable, CaseIterable {
   /// Changes nothing.
   case read
   /// Idempotent: neither the effect nor the reply depends on the previous value.
@@ -16,7 +16,7 @@ public enum ReplayClass: UInt8, Sendable, CaseIterable {
 }
 
 /// A command that the daemon answers itself.
-public enum LocalCommand: UInt8, Sendable, CaseIterable {
+package enum LocalCommand: UInt8, Sendable, CaseIterable {
   case ping, echo, hello, auth, select, reset, quit, info, role, time
   case command, commandCount, commandInfo, commandList
   case clientID, clientInfo, clientGetName, clientSetName, clientSetInfo, clientReply
@@ -30,7 +30,7 @@ public enum LocalCommand: UInt8, Sendable, CaseIterable {
 }
 
 /// Why a command needs a dedicated connection.
-public enum PinReason: UInt8, Sendable, CaseIterable {
+package enum PinReason: UInt8, Sendable, CaseIterable {
   /// `MULTI`: until `EXEC` or `DISCARD`.
   case transaction
   /// `WATCH`: until `EXEC`, `DISCARD` or `UNWATCH`.
@@ -46,7 +46,7 @@ public enum PinReason: UInt8, Sendable, CaseIterable {
 }
 
 /// A command about state that only a dedicated connection has.
-public enum PinnedCommand: UInt8, Sendable, CaseIterable {
+package enum PinnedCommand: UInt8, Sendable, CaseIterable {
   case exec, discard, unwatch
   /// `UNSUBSCRIBE`, `PUNSUBSCRIBE` or `SUNSUBSCRIBE`.
   case unsubscribe
@@ -57,7 +57,7 @@ public enum PinnedCommand: UInt8, Sendable, CaseIterable {
 }
 
 /// Where a command goes.
-public enum Route: Equatable, Sendable {
+package enum Route: Equatable, Sendable {
   /// To the master, on the client's shared link.
   case pass
   /// Answered by the daemon.
@@ -74,7 +74,7 @@ public enum Route: Equatable, Sendable {
   case forbidden(reason: StaticString)
 
   /// Whether both are the same kind; texts are not compared.
-  public static func == (left: Route, right: Route) -> Bool {
+  package static func == (left: Route, right: Route) -> Bool {
     switch (left, right) {
     case (.pass, .pass): true
     case (.pinnedOnly(let a), .pinnedOnly(let b)): a == b
@@ -91,18 +91,18 @@ public enum Route: Equatable, Sendable {
 
 /// Where a command's keys are, as in Redis' `COMMAND INFO`: first and last index (negative counts
 /// from the end), step.
-public struct KeyPositions: Equatable, Sendable {
+package struct KeyPositions: Equatable, Sendable {
   /// The index of the first key, or 0 if there is none.
-  public var first: Int16
+  package var first: Int16
   /// Index of the last key; negative counts from the end.
-  public var last: Int16
+  package var last: Int16
   /// The distance between keys, or 0 if there are none.
-  public var step: Int16
+  package var step: Int16
   /// The index of the argument that counts the keys (`EVAL`, `ZUNION`), or 0 if there is none.
-  public var countAt: Int16
+  package var countAt: Int16
 
   /// Creates key positions. The defaults describe a command without keys.
-  public init(first: Int16 = 0, last: Int16 = 0, step: Int16 = 0, countAt: Int16 = 0) {
+  package init(first: Int16 = 0, last: Int16 = 0, step: Int16 = 0, countAt: Int16 = 0) {
     self.first = first
     self.last = last
     self.step = step
@@ -111,24 +111,24 @@ public struct KeyPositions: Equatable, Sendable {
 }
 
 /// The description of a command.
-public struct CommandSpec: Sendable {
+package struct CommandSpec: Sendable {
   /// Upper case; subcommands as `CLIENT|SETNAME`.
-  public let name: String
+  package let name: String
   /// The argument count including the name, as in Redis: exact if positive, a minimum if negative.
-  public let arity: Int16
+  package let arity: Int16
   /// The class, unless the arguments decide it; see ``CommandTable/replayClass(of:arguments:)``.
-  public let replay: ReplayClass
+  package let replay: ReplayClass
   /// Where it goes.
-  public let route: Route
+  package let route: Route
   /// Whether Redis marks it write or may-replicate.
-  public let isWrite: Bool
+  package let isWrite: Bool
   /// Where its keys are.
-  public let keys: KeyPositions
+  package let keys: KeyPositions
   /// Whether ``replay`` depends on the arguments.
-  public let isClassedByArguments: Bool
+  package let isClassedByArguments: Bool
 
   /// A command's description.
-  public init(
+  package init(
     name: String, arity: Int16, replay: ReplayClass, route: Route, isWrite: Bool,
     keys: KeyPositions, isClassedByArguments: Bool
   ) {

@@ -96,7 +96,7 @@ enum ArgumentRule: UInt8, Sendable, CaseIterable {
 
 extension CommandTable {
   /// The class a command has with these arguments.
-  public func replayClass(
+  package func replayClass(
     of index: CommandIndex, arguments: RequestArguments
   ) -> ReplayClass {
     let facts = facts(index)
@@ -130,7 +130,7 @@ extension CommandTable {
   }
 
   /// Where a command goes with these arguments.
-  public func route(of index: CommandIndex, arguments: RequestArguments) -> Route {
+  package func route(of index: CommandIndex, arguments: RequestArguments) -> Route {
     let facts = facts(index)
     switch facts.rule {
     case .streams:
@@ -160,7 +160,7 @@ extension CommandTable {
   }
 
   /// Returns the route of a refused command that the settings allow, or else the usual route.
-  public func openedRoute(of index: CommandIndex, arguments: RequestArguments) -> Route {
+  package func openedRoute(of index: CommandIndex, arguments: RequestArguments) -> Route {
     let route = route(of: index, arguments: arguments)
     guard case .refused = route else { return route }
     switch facts(index).rule {

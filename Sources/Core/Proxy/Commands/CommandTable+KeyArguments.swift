@@ -5,7 +5,7 @@ import RESP
 extension CommandTable {
   /// Calls `body` with every key in the arguments, including those after options. The command may
   /// touch other keys if ``CommandFacts/namesItsKeys`` is false.
-  public func forEachKey(
+  package func forEachKey(
     of index: CommandIndex, arguments: RequestArguments, _ body: (UnsafeRawBufferPointer) -> Void
   ) {
     let facts = facts(index)

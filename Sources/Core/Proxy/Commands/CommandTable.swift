@@ -3,9 +3,9 @@ import RESP
 import Sessions
 
 /// A command's index in a ``CommandTable``.
-public struct CommandIndex: Hashable, Sendable {
+package struct CommandIndex: Hashable, Sendable {
   /// A value below the table's count, usable as an index into an array of counters.
-  public let rawValue: UInt16
+  package let rawValue: UInt16
 
   @inlinable
   init(rawValue: UInt16) {
@@ -15,24 +15,24 @@ public struct CommandIndex: Hashable, Sendable {
 
 /// What the data path asks about a command. There is no reference inside, so that a copy costs no
 /// reference counting.
-public struct CommandFacts: Sendable {
+package struct CommandFacts: Sendable {
   /// Where the command goes, unless its arguments decide that.
-  public let route: Route
+  package let route: Route
   /// Where its keys are.
-  public let keys: KeyPositions
+  package let keys: KeyPositions
   /// The argument count including names, as in Redis: exact if positive, a minimum if negative.
-  public let arity: Int16
+  package let arity: Int16
   /// The class, unless the arguments decide it.
-  public let replay: ReplayClass
+  package let replay: ReplayClass
   /// Whether Redis marks it write or may-replicate.
-  public let isWrite: Bool
+  package let isWrite: Bool
   /// Whether ``replay`` depends on the arguments.
-  public let isClassedByArguments: Bool
+  package let isClassedByArguments: Bool
   /// Whether ``route`` depends on the arguments.
-  public let isRoutedByArguments: Bool
+  package let isRoutedByArguments: Bool
   /// Whether its arguments name every key that it touches. This is false for scripts, for `SORT`
   /// with patterns, and for commands that cover the whole database, such as `SCAN`.
-  public let namesItsKeys: Bool
+  package let namesItsKeys: Bool
   /// Whether it has subcommands, as `CLIENT` does.
   let isContainer: Bool
   /// Whether it creates a missing key, and keeps the expiry of an existing one.
@@ -47,9 +47,9 @@ public struct CommandFacts: Sendable {
 }
 
 /// The commands of Redis and Valkey, with their routes and retry classes.
-public struct CommandTable: Sendable {
+package struct CommandTable: Sendable {
   /// The commands of Redis 6.2 to 8.12 and of Valkey 8 and 9. Module commands are not included.
-  public static let standard = CommandTable(
+  package static let standard = CommandTable(
     rows: stringRows + bitmapRows + hyperLogLogRows + keyRows + listRows + setRows + hashRows
       + sortedSetRows + geoRows + streamRows + vectorSetRows + arrayRows + laterRows
       + scriptingRows + publishingRows + transactionRows + connectionRows
@@ -57,7 +57,7 @@ public struct CommandTable: Sendable {
       + replicationRows + clusterRows)
 
   /// All commands; subcommands follow their container.
-  public let specs: [CommandSpec]
+  package let specs: [CommandSpec]
   /// The commands that are not subcommands.
   let tops: [CommandSpec]
   private let allFacts: [CommandFacts]
@@ -75,13 +75,13 @@ public struct CommandTable: Sendable {
   }
 
   /// Number of commands, subcommands included.
-  public var count: Int { specs.count }
+  package var count: Int { specs.count }
 
   /// Looks up a command by name, ignoring case. Returns nil for an unknown command.
   ///
   /// `subcommand` is the next argument, if any, and matters only for a container such as `CLIENT`
   /// or `CONFIG`. An unknown subcommand returns the container's own entry.
-  public func find(
+  package func find(
     name: UnsafeRawBufferPointer, subcommand: UnsafeRawBufferPointer?
   ) -> CommandIndex? {
     guard let index = find(name, parent: Slot.noParent) else { return nil }
@@ -92,7 +92,7 @@ public struct CommandTable: Sendable {
   }
 
   /// Looks up a request's command. Returns nil if the command is unknown or the request is empty.
-  public func find(_ arguments: RequestArguments) -> CommandIndex? {
+  package func find(_ arguments: RequestArguments) -> CommandIndex? {
     guard let name = arguments.argument(0) else { return nil }
     return find(name: name, subcommand: arguments.argument(1)) ?? findWrapped(arguments)
   }
@@ -117,16 +117,16 @@ public struct CommandTable: Sendable {
   }
 
   /// Looks up a command by its exact name in the table.
-  public func find(named name: String, _ subcommand: String? = nil) -> CommandIndex? {
+  package func find(named name: String, _ subcommand: String? = nil) -> CommandIndex? {
     let wanted = subcommand.map { "\(name)|\($0)" } ?? name
     return specs.firstIndex { $0.name == wanted }.map { CommandIndex(rawValue: UInt16($0)) }
   }
 
   /// Returns a command's description.
-  public subscript(_ index: CommandIndex) -> CommandSpec { specs[Int(index.rawValue)] }
+  package subscript(_ index: CommandIndex) -> CommandSpec { specs[Int(index.rawValue)] }
 
   /// What the data path asks about a command.
-  public func facts(_ index: CommandIndex) -> CommandFacts { allFacts[Int(index.rawValue)] }
+  package func facts(_ index: CommandIndex) -> CommandFacts { allFacts[Int(index.rawValue)] }
 
   private func find(_ name: UnsafeRawBufferPointer, parent: UInt16) -> UInt16? {
     guard let words = NameWords(name) else { return nil }

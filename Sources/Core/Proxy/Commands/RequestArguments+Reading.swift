@@ -14,26 +14,26 @@ extension RequestArguments {
 
   /// Whether an argument equals the upper-case keyword `word`, ignoring case. False if it is
   /// missing.
-  public func matches(_ index: Int, _ word: StaticString) -> Bool {
+  package func matches(_ index: Int, _ word: StaticString) -> Bool {
     guard let bytes = argument(index) else { return false }
     return bytes.isKeyword(word)
   }
 
   /// Whether two arguments are equal. False if either is missing.
-  public func areEqual(_ first: Int, _ second: Int) -> Bool {
+  package func areEqual(_ first: Int, _ second: Int) -> Bool {
     guard let first = argument(first), let second = argument(second) else { return false }
     return first.hasSameBytes(as: second)
   }
 
   /// Parses an argument as strictly as Redis does: no plus sign, spaces or leading zeros. Returns
   /// nil if it is missing, malformed or out of range.
-  public func integer(_ index: Int) -> Int64? {
+  package func integer(_ index: Int) -> Int64? {
     argument(index)?.decimalInteger
   }
 
   /// Calls `body` with every key at these positions, in order. Positions outside of the request are
   /// left out, so that a malformed request has fewer keys, not a trap.
-  public func forEachKey(_ positions: KeyPositions, _ body: (UnsafeRawBufferPointer) -> Void) {
+  package func forEachKey(_ positions: KeyPositions, _ body: (UnsafeRawBufferPointer) -> Void) {
     if positions.first > 0, positions.step > 0 {
       let last = positions.last < 0 ? count + Int(positions.last) : Int(positions.last)
       for index in stride(

@@ -2,9 +2,9 @@
 import RESP
 
 /// Which connections `CLIENT LIST` shows.
-public struct ClientFilter: Sendable, Equatable {
+package struct ClientFilter: Sendable, Equatable {
   /// Selects one user's connections, or the TCP connections if it is `UInt32.max`. Nil selects all.
-  public var uid: UInt32?
+  package var uid: UInt32?
   /// Subscribers (`pubsub`), other clients (`normal`), or server connections, which never exist.
   private var kind: String?
   private var numbers: Set<Int64>?
@@ -12,7 +12,7 @@ public struct ClientFilter: Sendable, Equatable {
   init(uid: UInt32?) { self.uid = uid }
 
   /// A filter from its ``text``.
-  public init(_ text: String) {
+  package init(_ text: String) {
     for word in text.split(separator: " ") {
       let value = word.drop { $0 != "=" }.dropFirst()
       switch word.prefix(while: { $0 != "=" }) {

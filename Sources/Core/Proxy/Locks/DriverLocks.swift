@@ -2,17 +2,17 @@
 import RESP
 
 /// Locks that frameworks' session drivers take, with `SET key token NX PX ms`.
-public struct DriverLocks: Sendable, Equatable {
+package struct DriverLocks: Sendable, Equatable {
   /// Prefixes of the locks' keys.
-  public var prefixes: [[UInt8]]
+  package var prefixes: [[UInt8]]
   /// Whether a lock is released when its connection closes instead of its process, as php-fpm
   /// needs.
-  public var isConnectionScope = false
+  package var isConnectionScope = false
   /// How long a busy lock is retried before the driver gets the reply; 0 means no retry.
-  public var waitMilliseconds: Int64 = 0
+  package var waitMilliseconds: Int64 = 0
 
   /// Locks under these prefixes.
-  public init(prefixes: [[UInt8]] = []) {
+  package init(prefixes: [[UInt8]] = []) {
     self.prefixes = prefixes
   }
 

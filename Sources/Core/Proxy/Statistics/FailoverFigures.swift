@@ -1,38 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The effects of one failover on a worker's requests.
-public struct FailoverFigures: Sendable, Equatable {
+package struct FailoverFigures: Sendable, Equatable {
   /// The maximum number of individual waits that are kept.
   static let waitsMax = 20_000
 
   /// The individual waits, in milliseconds and in no particular order.
-  public private(set) var waits: [Int32] = []
+  package private(set) var waits: [Int32] = []
   /// How many requests waited.
-  public private(set) var waited = 0
+  package private(set) var waited = 0
   /// The longest wait, in milliseconds.
-  public private(set) var longestMilliseconds: Int64 = 0
+  package private(set) var longestMilliseconds: Int64 = 0
   /// Commands retried because their connection was lost before the reply.
-  public var resent = 0
+  package var resent = 0
   /// Commands answered `UNCERTAIN`.
-  public var uncertain = 0
+  package var uncertain = 0
   /// Commands answered `NOMASTER`.
-  public var noMaster = 0
+  package var noMaster = 0
   /// Commands answered `OVERLOADED`.
-  public var overloaded = 0
+  package var overloaded = 0
   /// Writes that replicas did not confirm in time. Most are answered `UNREPLICATED`.
-  public var unreplicated = 0
+  package var unreplicated = 0
   /// Connections of queue consumers that were closed because a reply was lost.
-  public var closedBlocked = 0
+  package var closedBlocked = 0
   /// Stamped writes in doubt that were retried or kept, and those that stayed uncertain.
   var resolved = 0
   var unresolved = 0
   /// How often a request that was already counted waited again.
   private var extendedWaits = 0
   /// Writes acknowledged by a provisional generation that was abandoned.
-  public internal(set) var possiblyLost = ProvisionalWrites()
+  package internal(set) var possiblyLost = ProvisionalWrites()
 
   /// Creates statistics with all counts at zero.
-  public init() {}
+  package init() {}
 
   /// The sum of all counts, which increases with each event.
   var total: Int {
@@ -76,7 +76,7 @@ public struct FailoverFigures: Sendable, Equatable {
   }
 
   /// Returns the wait at a percentile, in milliseconds, or 0 if no request waited.
-  public func wait(percentile: Double) -> Int64 {
+  package func wait(percentile: Double) -> Int64 {
     guard !waits.isEmpty else { return 0 }
     let sorted = waits.sorted()
     let rank = Int((percentile / 100 * Double(sorted.count)).rounded(.up)) - 1
@@ -84,7 +84,7 @@ public struct FailoverFigures: Sendable, Equatable {
   }
 
   /// Adds another worker's statistics.
-  public static func += (left: inout FailoverFigures, right: FailoverFigures) {
+  package static func += (left: inout FailoverFigures, right: FailoverFigures) {
     left.waits += right.waits.prefix(Self.waitsMax - left.waits.count)
     left.waited += right.waited
     left.longestMilliseconds = max(left.longestMilliseconds, right.longestMilliseconds)

@@ -4,15 +4,15 @@ import RESP
 import Wording
 
 /// One failover or outage: its timeline and its effects on requests.
-public struct FailoverReport: Sendable, Equatable {
+package struct FailoverReport: Sendable, Equatable {
   /// Its number, which continues across restarts of the daemon.
-  public var number: UInt64
+  package var number: UInt64
   /// When it began, in milliseconds since 1970.
-  public var beganMilliseconds: Int64
+  package var beganMilliseconds: Int64
   /// What the control plane saw.
-  public var timeline: FailoverTimeline
+  package var timeline: FailoverTimeline
   /// The effects on the requests of all workers.
-  public var figures: FailoverFigures
+  package var figures: FailoverFigures
   /// The result of the check that `needsDataCheck` asks for.
   package var finding: ConfirmedWrites.Finding?
 
@@ -27,7 +27,7 @@ public struct FailoverReport: Sendable, Equatable {
   }
 
   /// The steps that happened, with their time in milliseconds since the first sign.
-  public var steps: [(name: String, milliseconds: Int64)] {
+  package var steps: [(name: String, milliseconds: Int64)] {
     let times: [(String, Int64?)] = [
       ("odown", timeline.objectivelyDownMilliseconds),
       ("hastened", timeline.hastenedMilliseconds), ("fenced", timeline.fencedMilliseconds),
@@ -62,7 +62,7 @@ public struct FailoverReport: Sendable, Equatable {
   }
 
   /// The report in plain words, on one line.
-  public var summary: String {
+  package var summary: String {
     "\(head); \(counted(figures.waited, "request")) waited (longest \(figures.longestMilliseconds) ms), "
       + "\(figures.resent) retried, \(figures.uncertain) UNCERTAIN, \(figures.noMaster) NOMASTER, "
       + "\(counted(figures.closedBlocked, "blocked connection")) closed; "
@@ -138,7 +138,7 @@ public struct FailoverReport: Sendable, Equatable {
   }
 
   /// Names and values, as `HOLDFAST.FAILOVERS` gives them.
-  public var value: RESPValue {
+  package var value: RESPValue {
     var fields: [(String, RESPValue)] = [
       ("number", .integer(Int64(clamping: number))), ("time-ms", .integer(beganMilliseconds)),
       ("duration-ms", durationMilliseconds.map { .integer($0) } ?? .null),
@@ -190,14 +190,14 @@ extension FailoverTimeline {
 
 /// The recent failovers and outages, assembled from the reports of the control plane and the
 /// workers.
-public struct FailoverReports: Sendable {
+package struct FailoverReports: Sendable {
   /// The most reports that are kept, also across the daemon's restart.
-  public static let reportsMax = 32
+  package static let reportsMax = 32
   /// One network fault causes an outage of every shard, which must not displace all failovers.
   private static let shardOutagesMax = 16
 
   /// The reports since this process started, oldest first.
-  public private(set) var all: [FailoverReport] = []
+  package private(set) var all: [FailoverReport] = []
   /// The reports from before the last restart, oldest first.
   private var earlier: [RESPValue] = []
   private let lastEarlierNumber: UInt64
@@ -209,26 +209,26 @@ public struct FailoverReports: Sendable {
 
   /// How many times a master has changed since this process started. Aborted failovers do not
   /// count.
-  public var failoverCount: Int { forgotten.failovers + all.count(where: \.hasSwitched) }
+  package var failoverCount: Int { forgotten.failovers + all.count(where: \.hasSwitched) }
   /// Outages without a failover since this process started.
-  public var outageCount: Int {
+  package var outageCount: Int {
     // An ongoing outage may still become a failover.
     forgotten.outages
       + all.count { $0.timeline.kind == .outage && $0.timeline.outcome != .underway }
   }
   /// Acknowledged writes that failovers may have lost since this process started.
-  public var possiblyLostCount: Int {
+  package var possiblyLostCount: Int {
     forgotten.lostWrites + all.reduce(0) { $0 + $1.figures.possiblyLost.count }
   }
   /// How many new masters lacked writes, or may have, apart from the writes counted individually.
-  public var lossyCount: Int { forgotten.lossy + all.count(where: \.isLossy) }
+  package var lossyCount: Int { forgotten.lossy + all.count(where: \.isLossy) }
   /// When the last failover began, in milliseconds since 1970; nil if this process has seen none.
-  public var lastFailoverMilliseconds: Int64? {
+  package var lastFailoverMilliseconds: Int64? {
     all.last(where: \.hasSwitched)?.beganMilliseconds
   }
 
   /// Starts with the reports from before a restart, oldest first.
-  public init(earlier: [RESPValue] = []) {
+  package init(earlier: [RESPValue] = []) {
     self.earlier = earlier.suffix(Self.reportsMax).map(Self.redacted)
     lastEarlierNumber =
       earlier.compactMap { report in
@@ -250,13 +250,13 @@ public struct FailoverReports: Sendable {
   }
 
   /// The last reports as `HOLDFAST.FAILOVERS` gives them, newest first.
-  public func values(last count: Int = reportsMax) -> [RESPValue] {
+  package func values(last count: Int = reportsMax) -> [RESPValue] {
     let own = all.suffix(count).reversed().map(\.value)
     return own + earlier.suffix(min(Self.reportsMax, count) - own.count).reversed()
   }
 
   /// The reports to save across a restart, oldest first.
-  public var valuesToKeep: [RESPValue] {
+  package var valuesToKeep: [RESPValue] {
     let own = all.map { report in
       var report = report
       if report.timeline.outcome == .underway { report.timeline.outcome = .unfinished }
@@ -268,7 +268,7 @@ public struct FailoverReports: Sendable {
   /// Records the control plane's timeline of a failover.
   ///
   /// - Parameter clockMilliseconds: The wall clock's offset from the monotonic clock.
-  public mutating func record(_ timeline: FailoverTimeline, clockMilliseconds: Int64 = 0) {
+  package mutating func record(_ timeline: FailoverTimeline, clockMilliseconds: Int64 = 0) {
     if let index = all.lastIndex(where: { $0.timeline.number == timeline.number }) {
       all[index].timeline = timeline
     } else {
@@ -300,7 +300,7 @@ public struct FailoverReports: Sendable {
   /// cause.
   ///
   /// - Returns: Whether that failover is over, or nil if nothing was recorded.
-  public mutating func record(
+  package mutating func record(
     _ new: FailoverFigures, worker: Int, failover number: UInt64, nowMilliseconds now: Int64
   ) -> Bool? {
     guard number >= all.first?.timeline.number ?? 0 else { return nil }

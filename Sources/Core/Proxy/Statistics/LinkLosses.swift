@@ -2,9 +2,9 @@
 import Failover
 
 /// Lost and failed connections to Redis since the start, by reason.
-public struct LinkLosses: Sendable, Equatable {
+package struct LinkLosses: Sendable, Equatable {
   /// Why there is no connection.
-  public enum Reason: Int, Sendable, CaseIterable {
+  package enum Reason: Int, Sendable, CaseIterable {
     /// The other end closed it.
     case closed
     /// It was refused, or its address cannot be reached.
@@ -26,10 +26,10 @@ public struct LinkLosses: Sendable, Equatable {
   private var counts = [UInt64](repeating: 0, count: Reason.allCases.count)
 
   /// No losses yet.
-  public init() {}
+  package init() {}
 
   /// The connections lost for this reason.
-  public subscript(_ reason: Reason) -> UInt64 { counts[reason.rawValue] }
+  package subscript(_ reason: Reason) -> UInt64 { counts[reason.rawValue] }
 
   mutating func add(_ event: LinkEvent) {
     guard let reason = Self.reason(event) else { return }

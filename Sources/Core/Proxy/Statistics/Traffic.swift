@@ -4,7 +4,7 @@ import RESP
 import Sessions
 
 /// Classes of commands whose latencies are measured separately.
-public enum TrafficClass: UInt8, Sendable, CaseIterable {
+package enum TrafficClass: UInt8, Sendable, CaseIterable {
   /// Changes nothing.
   case read
   /// Changes data, or is unknown.
@@ -15,7 +15,7 @@ public enum TrafficClass: UInt8, Sendable, CaseIterable {
   case pinned
 
   /// The name in output and metrics.
-  public var name: String {
+  package var name: String {
     switch self {
     case .read: "read"
     case .write: "write"
@@ -30,22 +30,22 @@ public enum TrafficClass: UInt8, Sendable, CaseIterable {
 ///
 /// Latency runs from queuing a command for Redis to its reply, and includes the time for which that
 /// reply is held. Waits for a master and retries are counted elsewhere.
-public struct Traffic: Sendable {
+package struct Traffic: Sendable {
   /// Upper bounds of the buckets kept since the start, in microseconds.
-  public static let boundsMicroseconds: [UInt64] = [
+  package static let boundsMicroseconds: [UInt64] = [
     50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 50_000, 100_000, 500_000, 1_000_000,
     5_000_000,
   ]
   static let windowMilliseconds: Int64 = 10_000
 
   /// The statistics of one class.
-  public struct Class: Sendable {
+  package struct Class: Sendable {
     /// Commands answered.
-    public fileprivate(set) var count: UInt64 = 0
+    package fileprivate(set) var count: UInt64 = 0
     /// Commands answered with an error.
-    public fileprivate(set) var errors: UInt64 = 0
+    package fileprivate(set) var errors: UInt64 = 0
     /// The sum of all latencies.
-    public fileprivate(set) var sumMicroseconds: UInt64 = 0
+    package fileprivate(set) var sumMicroseconds: UInt64 = 0
     /// How many commands took no longer than each bound, in the windows that are over.
     fileprivate var buckets = [UInt64](repeating: 0, count: Traffic.boundsMicroseconds.count)
     fileprivate var window = Class.histogram()
@@ -56,7 +56,7 @@ public struct Traffic: Sendable {
     }
 
     /// Latencies of the last ten to twenty seconds, in microseconds.
-    public var recent: Histogram<UInt32> {
+    package var recent: Histogram<UInt32> {
       var all = window
       all.add(former)
       return all
@@ -64,7 +64,7 @@ public struct Traffic: Sendable {
 
     /// How many commands took no longer than each of ``Traffic/boundsMicroseconds``, since the
     /// start.
-    public var cumulative: [UInt64] {
+    package var cumulative: [UInt64] {
       var all = buckets
       Self.add(window, to: &all)
       return all
@@ -105,15 +105,15 @@ public struct Traffic: Sendable {
   }
 
   /// The statistics by ``TrafficClass``'s raw value.
-  public private(set) var classes = TrafficClass.allCases.map { _ in Class() }
+  package private(set) var classes = TrafficClass.allCases.map { _ in Class() }
   /// Dispatched commands by ``CommandIndex/rawValue``, with unknown commands last.
-  public private(set) var commands: [UInt64]
+  package private(set) var commands: [UInt64]
   /// Sessions created.
-  public private(set) var sessionsCreated: UInt64 = 0
+  package private(set) var sessionsCreated: UInt64 = 0
   /// Sessions ended by command.
-  public private(set) var sessionsDestroyed: UInt64 = 0
+  package private(set) var sessionsDestroyed: UInt64 = 0
   /// `SESSION.LOGIN` with `OK` and with `FAIL`.
-  public private(set) var logins: (good: UInt64, failed: UInt64) = (0, 0)
+  package private(set) var logins: (good: UInt64, failed: UInt64) = (0, 0)
   private var rotatedMilliseconds: Int64 = 0
 
   init(commandCount: Int) { commands = [UInt64](repeating: 0, count: commandCount + 1) }
@@ -162,7 +162,7 @@ public struct Traffic: Sendable {
   }
 
   /// Adds another worker's statistics.
-  public static func += (left: inout Traffic, right: Traffic) {
+  package static func += (left: inout Traffic, right: Traffic) {
     for index in left.classes.indices { left.classes[index] += right.classes[index] }
     for index in left.commands.indices { left.commands[index] += right.commands[index] }
     left.sessionsCreated = left.sessionsCreated.addingClamped(right.sessionsCreated)

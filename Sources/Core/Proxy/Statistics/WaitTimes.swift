@@ -2,9 +2,9 @@
 public import Sessions
 
 /// How long requests have waited before being sent, by reason.
-public struct WaitTimes: Sendable, Equatable {
+package struct WaitTimes: Sendable, Equatable {
   /// What a request waited for.
-  public enum Reason: Int, Sendable, CaseIterable {
+  package enum Reason: Int, Sendable, CaseIterable {
     /// A verified master.
     case master
     /// The end of a write fence, or a late confirmation from the replicas.
@@ -17,10 +17,10 @@ public struct WaitTimes: Sendable, Equatable {
     repeating: WaitHistogram(), count: Reason.allCases.count)
 
   /// No waits yet.
-  public init() {}
+  package init() {}
 
   /// The waits for this reason.
-  public subscript(_ reason: Reason) -> WaitHistogram { histograms[reason.rawValue] }
+  package subscript(_ reason: Reason) -> WaitHistogram { histograms[reason.rawValue] }
 
   mutating func add(_ milliseconds: Int64, _ reason: Reason) {
     histograms[reason.rawValue].add(milliseconds)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// A worker's log event.
-public enum WorkerNote: Sendable, Equatable {
+package enum WorkerNote: Sendable, Equatable {
   /// A rule has refused a command or connection. Logged at most once in ten seconds per rule.
   case accessRefused(rule: String, uid: UInt32, pid: Int32, what: String)
   /// An administrator has revoked the sessions of all users.

@@ -1,61 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// A worker's counters since its start, and its current gauges.
-public struct WorkerStatistics: Sendable, Equatable {
+package struct WorkerStatistics: Sendable, Equatable {
   /// Clients connected now.
-  public var clients = 0
+  package var clients = 0
   /// Clients in a blocking command, such as `BLPOP`.
-  public var blocked = 0
+  package var blocked = 0
   /// Clients that wait for a master or a connection now.
-  public var waiting = 0
+  package var waiting = 0
   /// Commands without a reply now.
-  public var inFlight = 0
+  package var inFlight = 0
   /// Bytes of commands without a reply, and of unfinished ones.
-  public var inFlightBytes = 0
+  package var inFlightBytes = 0
   /// Bytes of replies that clients have not read.
-  public var unreadBytes = 0
+  package var unreadBytes = 0
   /// Links ready now, spare ones included.
-  public var linksReady = 0
+  package var linksReady = 0
   /// Commands accepted for Redis.
-  public var commands: UInt64 = 0
+  package var commands: UInt64 = 0
   /// Commands answered by the daemon itself.
-  public var answeredHere: UInt64 = 0
+  package var answeredHere: UInt64 = 0
   /// Clients that have connected.
-  public var connections: UInt64 = 0
+  package var connections: UInt64 = 0
   /// Connections closed immediately by a limit or a rule.
-  public var refusedConnections: UInt64 = 0
+  package var refusedConnections: UInt64 = 0
   /// Commands retried because their connection was lost before the reply.
-  public var resent: UInt64 = 0
+  package var resent: UInt64 = 0
   /// Commands answered `UNCERTAIN`.
-  public var uncertain: UInt64 = 0
+  package var uncertain: UInt64 = 0
   /// Commands answered `NOMASTER`.
-  public var noMaster: UInt64 = 0
+  package var noMaster: UInt64 = 0
   /// Commands answered `OVERLOADED`.
-  public var overloaded: UInt64 = 0
+  package var overloaded: UInt64 = 0
   /// Writes that replicas did not confirm in time. Most are answered `UNREPLICATED`.
-  public var unreplicated: UInt64 = 0
+  package var unreplicated: UInt64 = 0
   /// Connections of queue consumers that were closed because a reply was lost.
-  public var closedBlocked: UInt64 = 0
+  package var closedBlocked: UInt64 = 0
   /// Stamped writes in doubt that were retried or kept.
   package var resolved: UInt64 = 0
   /// Stamped writes that stayed in doubt.
   package var unresolved: UInt64 = 0
   /// Commands and connections refused by access rules.
-  public var denied: UInt64 = 0
+  package var denied: UInt64 = 0
   /// Commands refused for all clients (`commands.allow`).
-  public var refusedCommands: UInt64 = 0
+  package var refusedCommands: UInt64 = 0
   /// Clients refused or cut off by limits.
-  public var refusedClients: UInt64 = 0
+  package var refusedClients: UInt64 = 0
   /// Uses of sessions from addresses that they are not bound to.
-  public var bindingMismatches: UInt64 = 0
+  package var bindingMismatches: UInt64 = 0
   /// Wrong passwords given.
-  public var wrongPasswords: UInt64 = 0
+  package var wrongPasswords: UInt64 = 0
   /// Longest wait of a request so far, in milliseconds.
-  public var longestWaitMilliseconds: Int64 = 0
+  package var longestWaitMilliseconds: Int64 = 0
   /// All waits of requests.
-  public var waits = WaitTimes()
+  package var waits = WaitTimes()
   /// Lost connections to Redis.
-  public var linkLosses = LinkLosses()
+  package var linkLosses = LinkLosses()
 
   /// Replies to the clients' commands, from Redis or from the daemon.
   var replies: UInt64 = 0
@@ -74,19 +74,19 @@ public struct WorkerStatistics: Sendable, Equatable {
   package var completed: UInt64 { replies - min(replies, consoleCommands + failedTotal) }
 
   /// The last server fault, if any.
-  public var trouble: MasterTrouble?
+  package var trouble: MasterTrouble?
   /// Why requests cannot be served although there is a verified master.
   package var connectionProblem: ConnectionProblem?
   /// The earliest deadline of a waiting request, in milliseconds of the monotonic clock.
-  public var firstDeadlineMilliseconds: Int64?
+  package var firstDeadlineMilliseconds: Int64?
   /// When the oldest unanswered request on a shared connection was sent, on the same clock.
-  public var oldestSentMilliseconds: Int64?
+  package var oldestSentMilliseconds: Int64?
 
   /// All zero.
-  public init() {}
+  package init() {}
 
   /// Adds the statistics of another worker.
-  public static func += (left: inout WorkerStatistics, right: WorkerStatistics) {
+  package static func += (left: inout WorkerStatistics, right: WorkerStatistics) {
     left.clients += right.clients
     left.blocked += right.blocked
     left.waiting += right.waiting

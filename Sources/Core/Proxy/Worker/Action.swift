@@ -4,7 +4,7 @@ import RESP
 import Sessions
 
 /// What the I/O layer is asked to do.
-public enum Action: Equatable, Sendable {
+package enum Action: Equatable, Sendable {
   /// Connect to Redis; answer with ``Worker/linkConnected(_:credentials:nowMilliseconds:)`` or
   /// ``Worker/linkClosed(_:event:nowMilliseconds:)``.
   case connect(LinkID, NodeAddress)

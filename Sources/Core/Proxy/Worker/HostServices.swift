@@ -8,39 +8,39 @@ import Sessions
 
 /// The system's random source or a replacement. It is a concrete type so that the compiler can
 /// specialize its users.
-public struct RandomSource: RandomNumberGenerator {
+package struct RandomSource: RandomNumberGenerator {
   private var system = SystemRandomNumberGenerator()
   private var other: (any RandomNumberGenerator)?
 
   /// Uses the system's source, or `other`.
-  public init(_ other: (any RandomNumberGenerator)? = nil) { self.other = other }
+  package init(_ other: (any RandomNumberGenerator)? = nil) { self.other = other }
 
   /// The next number.
-  public mutating func next() -> UInt64 { other?.next() ?? system.next() }
+  package mutating func next() -> UInt64 { other?.next() ?? system.next() }
 }
 
 /// What a worker needs from its host. Everything is injected, so that a run is reproducible.
-public struct HostServices {
+package struct HostServices {
   /// Whether another connection would take a file descriptor that a failover needs.
   package var lacksDescriptors: () -> Bool = { false }
   /// The source of session ids, nonces and jitter.
-  public var random = RandomSource()
+  package var random = RandomSource()
   /// The time of day, in microseconds since 1970: `TIME` answers with it.
-  public var wallClockMicroseconds: () -> Int64 = { HostClock.wallMicroseconds }
+  package var wallClockMicroseconds: () -> Int64 = { HostClock.wallMicroseconds }
   /// A client's supplementary groups, asked of the kernel when a rule depends on them.
-  public var groupsOf: (ClientID) -> [UInt32] = { _ in [] }
+  package var groupsOf: (ClientID) -> [UInt32] = { _ in [] }
   /// Whether a client holds a session lock or a driver's lock. Such a client is never idle.
-  public var holdsLock: (ClientID) -> Bool = { _ in false }
+  package var holdsLock: (ClientID) -> Bool = { _ in false }
   /// Returns the id for a new client. All workers share one sequence, as one Redis would.
-  public var nextClientNumber: () -> Int64
+  package var nextClientNumber: () -> Int64
   /// The statistics of all workers of the host, given those of this worker.
-  public var statistics: (WorkerStatistics) -> WorkerStatistics = { $0 }
+  package var statistics: (WorkerStatistics) -> WorkerStatistics = { $0 }
   /// Gives access to the limit on password guesses, which are counted for the whole host.
-  public var withGuessLimit: ((inout GuessLimit) -> GuessLimit.Verdict) -> GuessLimit.Verdict
+  package var withGuessLimit: ((inout GuessLimit) -> GuessLimit.Verdict) -> GuessLimit.Verdict
   /// What `INFO` says of the daemon's process.
-  public var processFacts: () -> ProcessFacts = { ProcessFacts() }
+  package var processFacts: () -> ProcessFacts = { ProcessFacts() }
   /// The last failovers and outages, for `HOLDFAST.FAILOVERS`.
-  public var reports = FailoverReports()
+  package var reports = FailoverReports()
   /// Whether the host calls `revocationSaved` after each ``Action/deny(_:)``. If so, the reply to a
   /// pending revocation waits for that call.
   package var acknowledgesRevocations = false
@@ -48,7 +48,7 @@ public struct HostServices {
   package var rememberLogout: (PendingRevocation, _ isExplicit: Bool) -> Void = { _, _ in }
 
   /// The services of a host with one worker.
-  public init() {
+  package init() {
     var number: Int64 = 0
     nextClientNumber = {
       number += 1

@@ -6,9 +6,9 @@ import Wording
 
 /// A worker's limits, timeouts and retry policy. Totals apply to one worker; see
 /// ``part(ofWorkers:)``.
-public struct ProxyConfiguration: Sendable {
+package struct ProxyConfiguration: Sendable {
   /// Whether commands that are only idempotent in effect are retried after a lost connection.
-  public enum ReplayPolicy: String, Sendable, CaseIterable {
+  package enum ReplayPolicy: String, Sendable, CaseIterable {
     /// They are retried.
     case standard
     /// They are answered with `UNCERTAIN`, unless a retry gets the same reply.
@@ -16,38 +16,38 @@ public struct ProxyConfiguration: Sendable {
   }
 
   /// Database of a connection that selects none.
-  public var database = 0
+  package var database = 0
   /// The minimum value of `CONFIG GET databases` if an ACL forbids asking Redis.
-  public var databasesMax = 16
+  package var databasesMax = 16
   /// The maximum number of database and protocol version pairs with open links.
-  public var groupsMax = 32
+  package var groupsMax = 32
   /// Multiplexed links for each pair of database and protocol version.
-  public var linksPerGroup = 2
+  package var linksPerGroup = 2
   /// Spare connections kept warm for pinned use.
-  public var sparesMax = 4
+  package var sparesMax = 4
   /// The maximum number of dedicated connections.
-  public var leasesMax = 64
+  package var leasesMax = 64
   /// A separate maximum for blocking commands and subscriptions; 0 counts them with the others.
   package var blockingMax = 0
   /// The name of this host's connections in Redis' `CLIENT LIST`, without spaces.
-  public var connectionName = "holdfast"
+  package var connectionName = "holdfast"
   /// How long a request may wait for a master.
-  public var waitMilliseconds: Int64 = 15_000
+  package var waitMilliseconds: Int64 = 15_000
   /// How long a link may make no progress before it is abandoned.
-  public var commandTimeoutMilliseconds: Int64 = 5_000
+  package var commandTimeoutMilliseconds: Int64 = 5_000
   /// How long a link may be idle before it is checked with a `PING`.
-  public var checkIdleMilliseconds: Int64 = 5_000
+  package var checkIdleMilliseconds: Int64 = 5_000
   /// Whether a client that has sent a blocking pop, such as `BLPOP`, is closed if one of its
   /// replies is lost. Otherwise it gets `UNCERTAIN`.
-  public var areLostPopsClosed = true
+  package var areLostPopsClosed = true
   /// Whether a subscriber that may have missed messages is closed, unless it wants gap notices.
   package var closesSubscribers = false
   /// Whether a read that may have caused the master to hang is retried.
   package var retriesSlowReads = true
   /// Which commands are retried after a lost connection.
-  public var replay = ReplayPolicy.standard
+  package var replay = ReplayPolicy.standard
   /// When a write is acknowledged, unless its connection chooses otherwise.
-  public var durability = Durability.async
+  package var durability = Durability.async
   /// Whether ``Durability/Replicas/all`` means the in-sync set, or for a fixed address, the
   /// connected replicas.
   package var usesInSyncSet = false
@@ -67,60 +67,60 @@ public struct ProxyConfiguration: Sendable {
   /// cannot change while a worker runs.
   package var sessionLeaseMilliseconds: Int64 = 0
   /// The maximum number of clients.
-  public var clientsMax = 10_000
+  package var clientsMax = 10_000
   /// The size limits for requests.
-  public var requestLimits = ScanLimits(bulkBytesMax: 64 << 20, frameBytesMax: 64 << 20)
+  package var requestLimits = ScanLimits(bulkBytesMax: 64 << 20, frameBytesMax: 64 << 20)
   /// Lengths of replies. Exceeding one closes a shared connection, so sizes are left to
   /// ``outputBytesPerClientMax``, which drops only the reply.
-  public var replyLimits = ScanLimits(
+  package var replyLimits = ScanLimits(
     bulkBytesMax: .max, elementsMax: 1 << 30, frameBytesMax: .max, lineBytesMax: .max)
   /// Commands of one client without a reply; above this limit the client is not read.
-  public var inFlightPerClientMax = 1024
+  package var inFlightPerClientMax = 1024
   /// Bytes of one client's commands without a reply; above this limit the client is not read.
-  public var inFlightBytesPerClientMax = 64 << 20
+  package var inFlightBytesPerClientMax = 64 << 20
   /// Commands of all clients without a reply; above this limit commands answer `OVERLOADED`.
-  public var inFlightMax = 100_000
+  package var inFlightMax = 100_000
   /// Bytes of all clients' commands without a reply, unfinished requests included.
-  public var inFlightBytesMax = 128 << 20
+  package var inFlightBytesMax = 128 << 20
   /// The client limit of all workers together, as reported by `INFO`.
-  public var hostClientsMax = 10_000
+  package var hostClientsMax = 10_000
   /// The TCP listener's port for `INFO`, or 0 if there is none.
-  public var port = 0
+  package var port = 0
   /// Bytes of replies that one client has not read; above this limit the client is cut off.
-  public var outputBytesPerClientMax = 64 << 20
+  package var outputBytesPerClientMax = 64 << 20
   /// Bytes of replies that all clients have not read, unfinished replies included; above this limit
   /// the client with the most unread bytes is cut off.
-  public var outputBytesMax = 128 << 20
+  package var outputBytesMax = 128 << 20
   /// The rate limit for a repeated read with very large replies; 0 means unlimited.
-  public var largeReadBytesPerSecond = 32 << 20
+  package var largeReadBytesPerSecond = 32 << 20
   /// How long a client may be idle before it is closed; 0 means forever.
-  public var idleClientMilliseconds: Int64 = 0
+  package var idleClientMilliseconds: Int64 = 0
   /// Commands that the settings allow, in upper case, which are otherwise refused or answered
   /// locally.
-  public var opened: Set<String> = []
+  package var opened: Set<String> = []
   /// The maximum number of keys that `KEYS` returns. With more, it fails.
-  public var keysMax = 10_000
+  package var keysMax = 10_000
   /// How many scripts are remembered for a new master, separately for loaded and evaluated scripts.
-  public var scriptsMax = 256
+  package var scriptsMax = 256
   /// Bytes of the remembered scripts, for each of these two kinds.
-  public var scriptBytesMax = 4 << 20
+  package var scriptBytesMax = 4 << 20
   /// The settings for session commands.
-  public var sessions = SessionConfiguration()
+  package var sessions = SessionConfiguration()
   /// The locks that frameworks' drivers take themselves; nil disables tracking them.
-  public var driverLocks: DriverLocks?
+  package var driverLocks: DriverLocks?
   /// How many unconfirmed revocations are enforced. Beyond this limit the oldest are dropped.
-  public var pendingRevocationsMax = 10_000
+  package var pendingRevocationsMax = 10_000
   /// The listeners that require a password.
-  public var guarded: Set<Entrance> = []
+  package var guarded: Set<Entrance> = []
   /// Returns a listener's password. It is called for each check, so that a change applies
   /// immediately.
-  public var password: @Sendable (Entrance) -> String = { _ in "" }
+  package var password: @Sendable (Entrance) -> String = { _ in "" }
   /// Whether apps may set `notify-keyspace-events`, which each new master is then told.
-  public var areKeyspaceEventsOpen = false
+  package var areKeyspaceEventsOpen = false
   /// The command rewrites, if any.
-  public var rewrites: CommandRewrites?
+  package var rewrites: CommandRewrites?
   /// The access rules; nil allows everything.
-  public var access: AccessPolicy?
+  package var access: AccessPolicy?
   /// Nil unless the upstreams are the shards of a cluster. It cannot change while a worker runs.
   package var cluster: ClusterOptions?
   /// Tests turn this off to compare the fast paths with the general path. No setting changes it.
@@ -129,13 +129,13 @@ public struct ProxyConfiguration: Sendable {
   package var countsCrossSlot = false
   var batchesRequests: Bool { usesFastPaths && !countsCrossSlot }
   /// The daemon's version, for `INFO` and `HELLO`.
-  public var version = productVersion
+  package var version = productVersion
 
   /// The defaults.
-  public init() {}
+  package init() {}
 
   /// The longest request, in bytes.
-  public var requestBytesMax: Int {
+  package var requestBytesMax: Int {
     get { requestLimits.frameBytesMax }
     set {
       requestLimits.frameBytesMax = newValue
@@ -144,7 +144,7 @@ public struct ProxyConfiguration: Sendable {
   }
 
   /// Returns one worker's share of these host-wide limits.
-  public func part(ofWorkers workerCount: Int) -> ProxyConfiguration {
+  package func part(ofWorkers workerCount: Int) -> ProxyConfiguration {
     func part(_ limit: Int) -> Int { max(1, (limit + workerCount - 1) / workerCount) }
     var configuration = self
     configuration.hostClientsMax = clientsMax

@@ -6,7 +6,7 @@ import Sessions
 // The entry points through which the I/O layer reports events.
 extension Worker {
   /// A client has connected. If there are too many, one client gets an error and is closed.
-  public func clientConnected(peer: Peer?, entrance: Entrance = .socket, nowMilliseconds: Int64)
+  package func clientConnected(peer: Peer?, entrance: Entrance = .socket, nowMilliseconds: Int64)
     -> ClientID
   {
     context.now = nowMilliseconds
@@ -30,7 +30,7 @@ extension Worker {
   }
 
   /// A client has sent bytes.
-  public func clientReceived(
+  package func clientReceived(
     _ id: ClientID, _ bytes: UnsafeRawBufferPointer, nowMilliseconds: Int64
   ) {
     guard let client = clients[id], client.block != .closing else { return }
@@ -54,7 +54,7 @@ extension Worker {
   }
 
   /// A client's socket has become writable or unwritable.
-  public func clientWritable(_ id: ClientID, _ isWritable: Bool, nowMilliseconds: Int64) {
+  package func clientWritable(_ id: ClientID, _ isWritable: Bool, nowMilliseconds: Int64) {
     guard let client = clients[id], client.isWritable != isWritable else { return }
     context.now = nowMilliseconds
     client.isWritable = isWritable
@@ -67,7 +67,7 @@ extension Worker {
   }
 
   /// A client's connection still holds `unsentBytes` that the kernel has not taken.
-  public func clientTook(_ id: ClientID, unsentBytes: Int, nowMilliseconds: Int64) {
+  package func clientTook(_ id: ClientID, unsentBytes: Int, nowMilliseconds: Int64) {
     guard let client = clients[id] else { return }
     context.now = nowMilliseconds
     if unsentBytes < client.unsentBytes { client.unwritableMilliseconds = now }
@@ -76,7 +76,7 @@ extension Worker {
   }
 
   /// A client's input has ended. It is closed once all its commands are answered.
-  public func clientInputEnded(_ id: ClientID, nowMilliseconds: Int64) {
+  package func clientInputEnded(_ id: ClientID, nowMilliseconds: Int64) {
     guard let client = clients[id] else { return }
     context.now = nowMilliseconds
     client.hasInputEnded = true
@@ -92,7 +92,7 @@ extension Worker {
   /// A client's connection is gone.
   ///
   /// - Parameter hasUnread: Whether the client has left replies unread.
-  public func clientClosed(_ id: ClientID, hasUnread: Bool = false, nowMilliseconds: Int64) {
+  package func clientClosed(_ id: ClientID, hasUnread: Bool = false, nowMilliseconds: Int64) {
     guard let client = clients[id], !client.isInternal else { return }
     context.now = nowMilliseconds
     remove(client)
@@ -118,7 +118,7 @@ extension Worker {
   /// Returns nil if replies are pending or it must be served here a little longer.
   ///
   /// - Parameter hasUnreadInput: Whether the client has sent bytes that were not read yet.
-  public func handOver(_ id: ClientID, hasUnreadInput: Bool) -> ConnectionState? {
+  package func handOver(_ id: ClientID, hasUnreadInput: Bool) -> ConnectionState? {
     guard let client = clients[id], client.order.isSettled, client.output.isEmpty else {
       return nil
     }
@@ -129,7 +129,7 @@ extension Worker {
   }
 
   /// A client that has just connected was handed over by the old process.
-  public func clientTakenOver(_ id: ClientID, _ state: ConnectionState, nowMilliseconds: Int64) {
+  package func clientTakenOver(_ id: ClientID, _ state: ConnectionState, nowMilliseconds: Int64) {
     guard let client = clients[id], !client.isClosed else { return }
     // Its driver authenticates only when it connects.
     guard !client.admission.isRestricted || client.admission.isReserved else {
@@ -146,10 +146,10 @@ extension Worker {
   }
 
   /// Whether clients wait only because they have used up their share of an iteration.
-  public var hasNextTurn: Bool { context.waiting.count(.turn) > 0 }
+  package var hasNextTurn: Bool { context.waiting.count(.turn) > 0 }
 
   /// Resumes those clients, after others were served.
-  public func takeNextTurn(nowMilliseconds: Int64) {
+  package func takeNextTurn(nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     for id in context.waiting.take(.turn) {
       guard let client = clients[id], client.block == .turn else { continue }
@@ -159,17 +159,17 @@ extension Worker {
   }
 
   /// Whether a connection, or the attempt to make it, is still wanted.
-  public func isCurrent(_ id: LinkID) -> Bool { links[id] != nil }
+  package func isCurrent(_ id: LinkID) -> Bool { links[id] != nil }
 
   /// A connection to Redis is established; it is not used before the node is verified.
-  public func linkConnected(_ id: LinkID, credentials: Credentials?, nowMilliseconds: Int64) {
+  package func linkConnected(_ id: LinkID, credentials: Credentials?, nowMilliseconds: Int64) {
     guard let link = links[id], link.state == .connecting else { return }
     context.now = nowMilliseconds
     link.upstream.connected(link, credentials: credentials)
   }
 
   /// A connection has become writable or unwritable.
-  public func linkWritable(_ id: LinkID, _ isWritable: Bool) {
+  package func linkWritable(_ id: LinkID, _ isWritable: Bool) {
     guard let link = links[id] else { return }
     link.isWritable = isWritable
     if isWritable { context.outbox.queue(link) }
@@ -186,7 +186,7 @@ extension Worker {
 
   /// Passes each writable link's pending commands to `write`, which returns how many bytes the
   /// kernel accepted. The rest is kept until ``linkWritable(_:_:)``.
-  public func takeLinkOutput(_ write: (LinkID, UnsafeRawBufferPointer) -> Int) {
+  package func takeLinkOutput(_ write: (LinkID, UnsafeRawBufferPointer) -> Int) {
     if sessions.backlog.hasActivations { sessions.sendActivations() }
     if context.isDelayingWrites { endCommitDelays() }
     var taken = context.outbox.takeLinks()
@@ -214,7 +214,7 @@ extension Worker {
   }
 
   /// Redis has sent bytes.
-  public func linkReceived(_ id: LinkID, _ bytes: UnsafeRawBufferPointer, nowMilliseconds: Int64) {
+  package func linkReceived(_ id: LinkID, _ bytes: UnsafeRawBufferPointer, nowMilliseconds: Int64) {
     guard let link = links[id] else { return }
     context.now = nowMilliseconds
     link.progressMilliseconds = nowMilliseconds
@@ -236,7 +236,7 @@ extension Worker {
   }
 
   /// A connection to Redis was closed, or could not be made.
-  public func linkClosed(_ id: LinkID, event: LinkEvent, nowMilliseconds: Int64) {
+  package func linkClosed(_ id: LinkID, event: LinkEvent, nowMilliseconds: Int64) {
     guard let link = links[id] else { return }
     context.now = nowMilliseconds
     link.upstream.closeLink(link, event: event)

@@ -6,7 +6,7 @@ import Sessions
 // The entry points for the control plane and for the host's shared services.
 extension Worker {
   /// Applies the control plane's new view of the master.
-  public func masterChanged(_ news: MasterView, nowMilliseconds: Int64) {
+  package func masterChanged(_ news: MasterView, nowMilliseconds: Int64) {
     masterChanged(news, at: .primary, nowMilliseconds: nowMilliseconds)
   }
 
@@ -16,7 +16,7 @@ extension Worker {
 
   /// This thread has not run for a while, so it may have been stalled and missed a failover.
   /// Replies to the write in flight, or else to the next one, wait for a fresh view.
-  public func wasQuiet(nowMilliseconds: Int64) {
+  package func wasQuiet(nowMilliseconds: Int64) {
     let before = now
     context.now = nowMilliseconds
     for upstream in router.upstreams { upstream.suspectStall(since: before) }
@@ -24,7 +24,7 @@ extension Worker {
 
   /// This thread was certainly stalled. Requests and replies to writes wait until the control plane
   /// has verified the master again.
-  public func stoodStill(nowMilliseconds: Int64) {
+  package func stoodStill(nowMilliseconds: Int64) {
     suspendTimeouts(until: nowMilliseconds)
     for upstream in router.upstreams {
       upstream.confirmStall(at: nowMilliseconds)
@@ -43,7 +43,7 @@ extension Worker {
   }
 
   /// The host answers a client.
-  public func answerAsk(
+  package func answerAsk(
     _ id: ClientID, _ position: UInt64, _ answer: SessionReply, nowMilliseconds: Int64
   ) {
     context.now = nowMilliseconds
@@ -57,7 +57,7 @@ extension Worker {
   /// `answer`.
   ///
   /// - Parameter leftMilliseconds: How much longer the client would have waited.
-  public func leaveAsk(
+  package func leaveAsk(
     _ id: ClientID, _ position: UInt64, _ answer: SessionReply, leftMilliseconds: Int64,
     nowMilliseconds: Int64
   ) {
@@ -70,7 +70,7 @@ extension Worker {
   }
 
   /// The data of a client's next command is compressed, so the command can be dispatched.
-  public func packed(_ id: ClientID, command: UInt64, _ data: StoredData, nowMilliseconds: Int64) {
+  package func packed(_ id: ClientID, command: UInt64, _ data: StoredData, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     guard let client = clients[id], client.block == .compressing, client.commandCount == command
     else { return }
@@ -79,7 +79,7 @@ extension Worker {
   }
 
   /// Sends Redis a call of the lock queue; the reply comes as ``Action/callAnswered(ticket:_:)``.
-  public func run(_ call: RedisCall, ticket: UInt64, nowMilliseconds: Int64) {
+  package func run(_ call: RedisCall, ticket: UInt64, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     sessions.runLockCall(call, ticket: ticket)
   }
@@ -87,7 +87,7 @@ extension Worker {
   /// Enforces a revocation from another worker or from before a restart.
   ///
   /// - Parameter isOwner: Whether this worker retries it until a replica confirms it.
-  public func enforce(_ revocation: PendingRevocation, isOwner: Bool, nowMilliseconds: Int64) {
+  package func enforce(_ revocation: PendingRevocation, isOwner: Bool, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     sessions.enforce(revocation, isOwner: isOwner)
   }
@@ -100,10 +100,10 @@ extension Worker {
   }
 
   /// Stops enforcing a revocation, because a replica has confirmed it.
-  public func stopEnforcing(_ revocation: PendingRevocation) { sessions.stopEnforcing(revocation) }
+  package func stopEnforcing(_ revocation: PendingRevocation) { sessions.stopEnforcing(revocation) }
 
   /// A lock was freed: the first driver that waits for it asks again immediately.
-  public func driverFreed(_ name: LockName, nowMilliseconds: Int64) {
+  package func driverFreed(_ name: LockName, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     guard locks.driverLocks.hasWaiters(name) else { return }
     locks.released(name)
@@ -112,20 +112,20 @@ extension Worker {
 
   /// A process is gone. ``Action/processSettled(_:)`` follows once none of its commands can still
   /// reach Redis.
-  public func processGone(_ key: UInt64, nowMilliseconds: Int64) {
+  package func processGone(_ key: UInt64, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     locks.processExited(key)
   }
 
   /// Starts or stops pushing events to a client (RESP3 only).
-  public func setWatching(_ id: ClientID, _ isWatching: Bool) {
+  package func setWatching(_ id: ClientID, _ isWatching: Bool) {
     guard let client = clients[id], client.version == .three else { return }
     client.isWatcher = isWatching
   }
 
   /// Pushes an event to all clients that watch. A client that does not read is cut off, as for any
   /// reply.
-  public func pushEvent(_ event: RESPValue, nowMilliseconds: Int64) {
+  package func pushEvent(_ event: RESPValue, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     var frame: [UInt8] = []
     frame.write(event, .three)
@@ -140,7 +140,7 @@ extension Worker {
   }
 
   /// Settings that may change while clients are connected take effect with their next commands.
-  public func reconfigure(_ configuration: ProxyConfiguration) {
+  package func reconfigure(_ configuration: ProxyConfiguration) {
     let former = WritePolicy(self.configuration)
     context.configuration = configuration.effective
     batchesRequests = configuration.batchesRequests
@@ -166,7 +166,7 @@ extension Worker {
   /// The daemon stops: each client is handed over or closed once no reply to it is due.
   ///
   /// - Parameter handOversMax: How many clients the new process takes over.
-  public func drain(handOversMax: Int = 0, nowMilliseconds: Int64) {
+  package func drain(handOversMax: Int = 0, nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     context.drain.begin(at: now, handOversMax: handOversMax)
     drainer.endWhatCannotFinish()
@@ -174,7 +174,7 @@ extension Worker {
   }
 
   /// The drain period is over. Clients that still wait for a master get an error.
-  public func endDrain(nowMilliseconds: Int64) {
+  package func endDrain(nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     drainer.expireAll()
     cluster?.expireParked()

@@ -5,17 +5,17 @@ import Failover
 // What the I/O layer, operators and tests can ask about a worker.
 extension Worker {
   /// Whether the daemon is stopping.
-  public var isDraining: Bool { context.drain.isActive }
+  package var isDraining: Bool { context.drain.isActive }
 
   /// Whether no client is left.
-  public var isDrained: Bool { inspector.connectedCount == 0 && sessions.backlog.absent.isEmpty }
+  package var isDrained: Bool { inspector.connectedCount == 0 && sessions.backlog.absent.isEmpty }
 
   /// The redacted error with which Redis rejects the changed password, if it does.
   package var passwordRejection: String? { router.upstreams.compactMap(\.rotation.rejection).first }
 
   /// Whether something is waiting that ends soon, so that ``tick(nowMilliseconds:)`` must be called
   /// often.
-  public var isRestless: Bool {
+  package var isRestless: Bool {
     !context.waiting.isEmpty || !sessions.backlog.waiters.isEmpty || !locks.exits.isEmpty
       || !authenticator.passwordQueue.isEmpty || context.budget.hasUnfinished
       || context.budget.hasBackpressure || context.drain.isActive
@@ -29,15 +29,15 @@ extension Worker {
 
   /// Whether something waits for a master, or for the end of a fence. The control plane ends such a
   /// wait, and its deadline is seconds away.
-  public var awaitsMaster: Bool {
+  package var awaitsMaster: Bool {
     router.upstreams.contains { $0.ownsKeys && !$0.view.isServing || $0.waiters.count(.master) > 0 }
   }
 
   /// Whether background work is pending, such as a revocation that no replica has confirmed.
-  public var hasOwnWork: Bool { sessions.backlog.hasOwnWork }
+  package var hasOwnWork: Bool { sessions.backlog.hasOwnWork }
 
   /// Whether Redis has yet to answer something.
-  public var isOwedReplies: Bool {
+  package var isOwedReplies: Bool {
     context.budget.commands > 0 || links.all.contains { !$0.queue.isEmpty }
   }
 
@@ -130,16 +130,16 @@ extension Worker {
   }
 
   /// Counters since the start, and current gauges.
-  public var statistics: WorkerStatistics { inspector.snapshot }
+  package var statistics: WorkerStatistics { inspector.snapshot }
 
   /// One `CLIENT LIST` line for each connection that matches the filter.
-  public func clientLines(_ filter: ClientFilter) -> String { inspector.clientList(filter) }
+  package func clientLines(_ filter: ClientFilter) -> String { inspector.clientList(filter) }
 
   /// Every client connection, for operators.
-  public var connections: [ConnectionView] { inspector.clientViews }
+  package var connections: [ConnectionView] { inspector.clientViews }
 
   /// Every connection to Redis, for operators.
-  public var upstreams: [UpstreamView] { inspector.linkViews }
+  package var upstreams: [UpstreamView] { inspector.linkViews }
 
   package var connectionProblem: ConnectionProblem? { router.connectionProblem }
 }

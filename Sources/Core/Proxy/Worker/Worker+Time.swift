@@ -5,7 +5,7 @@ import Failover
 extension Worker {
   /// Runs the timers. Call it every 100 ms, every 20 ms while ``isRestless``, and every 2 s when
   /// idle.
-  public func tick(nowMilliseconds: Int64) {
+  package func tick(nowMilliseconds: Int64) {
     context.now = nowMilliseconds
     if let view = cluster?.handovers.pendingView { clusterChanged(view, nowMilliseconds: now) }
     for upstream in router.upstreams {

@@ -7,7 +7,7 @@ import RESP
 ///
 /// A worker dispatches requests, delivers replies and drives the timers. Everything else is done by
 /// its components, none of which refers back to the worker.
-public final class Worker: WorkerComponent {
+package final class Worker: WorkerComponent {
   let context: WorkerContext
   let router: Router
   /// Nil unless the upstreams are the shards of a cluster.
@@ -26,7 +26,7 @@ public final class Worker: WorkerComponent {
   let dedicated: DedicatedCommands
 
   /// Creates a worker without clients. It connects to Redis once there is a master.
-  public convenience init(configuration: ProxyConfiguration) {
+  package convenience init(configuration: ProxyConfiguration) {
     self.init(configuration: configuration, routing: Routing())
   }
 
@@ -55,16 +55,16 @@ public final class Worker: WorkerComponent {
   var hostCommands: HostCommands { HostCommands(context: context) }
 
   /// The services that the host provides.
-  public var host: HostServices {
+  package var host: HostServices {
     get { context.host }
     set { context.host = newValue }
   }
 
   /// The primary upstream's master as the control plane sees it. The data path never reads this.
-  public var view: MasterView { router[.primary].view }
+  package var view: MasterView { router[.primary].view }
 
   /// The clock for latencies, in microseconds. The I/O layer sets it with each event.
-  public var nowMicroseconds: Int64 {
+  package var nowMicroseconds: Int64 {
     get { context.meter.nowMicroseconds }
     set {
       context.meter.nowMicroseconds = newValue
@@ -73,7 +73,7 @@ public final class Worker: WorkerComponent {
   }
 
   /// Counts and latencies of the commands so far.
-  public var traffic: Traffic {
+  package var traffic: Traffic {
     get { context.meter.traffic }
     @available(
       *, deprecated, message: "Subtract an earlier reading instead of resetting the counts."
@@ -81,16 +81,16 @@ public final class Worker: WorkerComponent {
   }
 
   /// Whether all of a client's requests are answered and all replies were passed to the I/O layer.
-  public func isBetweenRequests(_ id: ClientID) -> Bool {
+  package func isBetweenRequests(_ id: ClientID) -> Bool {
     guard let client = clients[id] else { return false }
     return client.order.isSettled && client.inputCount == 0 && client.output.isEmpty
   }
 
   /// Whether there is anything for the I/O layer to do.
-  public var hasWork: Bool { !context.outbox.isEmpty }
+  package var hasWork: Bool { !context.outbox.isEmpty }
 
   /// Passes the pending actions to `carryOut`, in order, and removes them.
-  public func takeActions(_ carryOut: (Action) -> Void) {
+  package func takeActions(_ carryOut: (Action) -> Void) {
     guard context.outbox.hasActions else { return }
     var taken = context.outbox.takeActions()
     for action in taken { carryOut(action) }
@@ -99,7 +99,7 @@ public final class Worker: WorkerComponent {
 
   /// Passes each writable client's pending replies to `write`, which returns how many bytes the
   /// connection still holds. `write` may keep the buffer; otherwise it is reused.
-  public func takeClientOutput(_ write: (ClientID, inout [UInt8]) -> Int) {
+  package func takeClientOutput(_ write: (ClientID, inout [UInt8]) -> Int) {
     if cluster != nil { collectClusterReplies() }
     var taken = context.outbox.takeClients()
     for id in taken {

@@ -27,14 +27,14 @@ package struct LockConfiguration: Sendable, Equatable {
 }
 
 /// A lock's key in Redis.
-public struct LockName: Hashable, Sendable {
+package struct LockName: Hashable, Sendable {
   /// The key.
-  public var key: [UInt8]
+  package var key: [UInt8]
   /// The database of a framework driver's lock, or nil for a native session's lock.
-  public var database: Int?
+  package var database: Int?
 
   /// Creates a lock name.
-  public init(_ key: [UInt8], database: Int? = nil) {
+  package init(_ key: [UInt8], database: Int? = nil) {
     self.key = key
     self.database = database
   }
@@ -43,7 +43,7 @@ public struct LockName: Hashable, Sendable {
 /// Locks are processed in this order, because hash order differs between runs.
 extension LockName: Comparable {
   /// By key, then by database.
-  public static func < (left: LockName, right: LockName) -> Bool {
+  package static func < (left: LockName, right: LockName) -> Bool {
     left.key == right.key
       ? (left.database ?? -1) < (right.database ?? -1)
       : left.key.lexicographicallyPrecedes(right.key)
@@ -104,18 +104,18 @@ package enum LockAction: Sendable, Equatable {
 }
 
 /// A held lock, as it is passed to the new process in a graceful restart.
-public struct HeldLock: Sendable, Equatable {
+package struct HeldLock: Sendable, Equatable {
   /// The lock's key.
-  public var name: LockName
+  package var name: LockName
   /// The token that releases it.
-  public var token: [UInt8]
+  package var token: [UInt8]
   /// When it expires.
-  public var expiryMilliseconds: Int64
+  package var expiryMilliseconds: Int64
   /// Whether it belongs to the client's connection rather than its process.
-  public var isConnectionScope: Bool
+  package var isConnectionScope: Bool
 
   /// Creates a held lock.
-  public init(
+  package init(
     name: LockName, token: [UInt8], expiryMilliseconds: Int64, isConnectionScope: Bool
   ) {
     self.name = name

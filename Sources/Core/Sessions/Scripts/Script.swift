@@ -3,18 +3,18 @@ import Crypto
 import RESP
 
 /// A Lua script for Redis.
-public final class Script: Sendable, Hashable {
+package final class Script: Sendable, Hashable {
   /// A short name for diagnostics.
-  public let name: String
+  package let name: String
   /// The Lua source.
-  public let source: String
+  package let source: String
   /// The SHA-1 of the source in lowercase hex, for `EVALSHA`.
-  public let digest: String
+  package let digest: String
   /// The encoded arguments `EVALSHA` and the digest.
-  public let call: [UInt8]
+  package let call: [UInt8]
 
   /// Creates a script from its source.
-  public init(_ name: String, _ source: String) {
+  package init(_ name: String, _ source: String) {
     self.name = name
     self.source = source
     digest = Array(source.utf8).withUnsafeBytes { Self.digest(of: $0) }
@@ -25,15 +25,15 @@ public final class Script: Sendable, Hashable {
   }
 
   /// The digest by which Redis names this source (`sha1hex` in `eval.c`). It protects no secret.
-  public static func digest(of source: UnsafeRawBufferPointer) -> String {
+  package static func digest(of source: UnsafeRawBufferPointer) -> String {
     var hash = Insecure.SHA1()
     hash.update(bufferPointer: source)
     return String(decoding: Hexadecimal.text(hash.finalize()), as: UTF8.self)
   }
 
   /// Scripts are equal if their sources are.
-  public static func == (left: Script, right: Script) -> Bool { left.digest == right.digest }
+  package static func == (left: Script, right: Script) -> Bool { left.digest == right.digest }
 
   /// Hashes the digest.
-  public func hash(into hasher: inout Hasher) { hasher.combine(digest) }
+  package func hash(into hasher: inout Hasher) { hasher.combine(digest) }
 }

@@ -8,9 +8,9 @@ import RESP
 /// They keep data out of dumps, `MONITOR` and backups. Anyone who can write to Redis can still copy
 /// data between sessions: the ciphertext is not bound to an id, because a regeneration copies it
 /// unchanged.
-public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
+package struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   /// One key, of 64 hexadecimal digits.
-  public struct Key: Sendable, Equatable {
+  package struct Key: Sendable, Equatable {
     /// Prefixed to the ciphertext to identify the key.
     fileprivate let name: [UInt8]
     fileprivate let data: SymmetricKey
@@ -18,7 +18,7 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
     fileprivate let nonces: SymmetricKey
 
     /// Nil for anything but 64 hexadecimal digits.
-    public init?(hexadecimal text: String) {
+    package init?(hexadecimal text: String) {
       let digits = Array(text.utf8)
       guard digits.count == 64 else { return nil }
       var secret: [UInt8] = []
@@ -44,7 +44,7 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
 
   /// The first key writes. If `isWriting` is false none does, so that all hosts can learn a key
   /// before any host uses it.
-  public init(_ all: [Key] = [], isWriting: Bool = true) {
+  package init(_ all: [Key] = [], isWriting: Bool = true) {
     self.all = all
     writer = isWriting ? all.first : nil
   }
@@ -53,7 +53,7 @@ public struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   var isWriting: Bool { writer != nil }
 
   /// Shows only the number of keys.
-  public var description: String { "\(all.count) keys" }
+  package var description: String { "\(all.count) keys" }
 
   /// The prefix of all encrypted data. Plain data with this prefix is always compressed, so the
   /// prefix is unambiguous.

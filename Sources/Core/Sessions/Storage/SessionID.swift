@@ -7,16 +7,16 @@ import FoundationEssentials
 /// generated.
 ///
 /// It is a credential, so its description omits it.
-public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomReflectable {
+package struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomReflectable {
   /// Its text, as the cookie carries it.
-  public let text: [UInt8]
+  package let text: [UInt8]
 
   /// The allowed lengths. Shorter ids could be guessed.
   static let lengths = 16...256
 
   /// Returns nil unless the text has an allowed length and only printable ASCII without spaces. An
   /// invalid id is treated as a missing session.
-  public init?(_ text: [UInt8]) {
+  package init?(_ text: [UInt8]) {
     // Without an early exit, the compiler can vectorize the loop.
     guard Self.lengths.contains(text.count), text.reduce(0, { max($0, $1 &- 0x21) }) <= 0x7E - 0x21
     else { return nil }
@@ -24,12 +24,12 @@ public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomRefl
   }
 
   /// Generates a random id.
-  public init(random: inout some RandomNumberGenerator) {
+  package init(random: inout some RandomNumberGenerator) {
     text = Hexadecimal.random(bytes: 32, &random)
   }
 
   /// The form of the id that appears in Redis keys.
-  public func stored(as storage: SessionConfiguration.IDStorage) -> [UInt8] {
+  package func stored(as storage: SessionConfiguration.IDStorage) -> [UInt8] {
     switch storage {
     case .hashed: return Hexadecimal.text(SHA256.hash(data: text))
     case .plain: return text
@@ -37,9 +37,9 @@ public struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomRefl
   }
 
   /// Omits the id.
-  public var description: String { "SessionID" }
+  package var description: String { "SessionID" }
   /// No children: `dump` shows nothing.
-  public var customMirror: Mirror { Mirror(self, children: [:]) }
+  package var customMirror: Mirror { Mirror(self, children: [:]) }
 }
 
 /// An entry of a user's index: a native session or a framework's attached key.

@@ -2,7 +2,7 @@
 import CZlib
 
 /// Session data as Redis stores it: raw or compressed.
-public struct StoredData: Sendable, Equatable {
+package struct StoredData: Sendable, Equatable {
   /// The bytes in Redis.
   var bytes: [UInt8]
   /// The size before compression, or nil if uncompressed. Its presence in the hash marks
@@ -38,7 +38,7 @@ public struct StoredData: Sendable, Equatable {
 
   /// Compresses data of at least `bytesMin` bytes, if that makes it smaller. Large data takes
   /// several milliseconds.
-  public init(
+  package init(
     packing data: [UInt8], from bytesMin: Int = 0,
     level: Int = SessionConfiguration().compressionLevel
   ) {

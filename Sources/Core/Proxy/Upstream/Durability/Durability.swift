@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// When a write is acknowledged.
-public enum Durability: Sendable, Equatable {
+package enum Durability: Sendable, Equatable {
   /// Replicas that must have a write.
-  public enum Replicas: Sendable, Equatable {
+  package enum Replicas: Sendable, Equatable {
     /// Every replica that Sentinel may promote. With fewer, it may promote one that lacks the
     /// write.
     case all

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Writes that a provisional generation acknowledged. They may be lost if it is abandoned.
-public struct ProvisionalWrites: Sendable, Equatable {
+package struct ProvisionalWrites: Sendable, Equatable {
   static let listMax = 100
   /// How many writes there were.
-  public private(set) var count = 0
+  package private(set) var count = 0
   /// The first hundred writes: command and key, all but the key's first part masked.
-  public private(set) var list: [String] = []
+  package private(set) var list: [String] = []
 
   mutating func add(_ text: @autoclosure () -> String) {
     count += 1

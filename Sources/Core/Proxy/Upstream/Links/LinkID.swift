@@ -2,14 +2,14 @@
 import RESP
 
 /// Names one connection to Redis, or the attempt to make it.
-public struct LinkID: Hashable, Sendable {
+package struct LinkID: Hashable, Sendable {
   /// Index of the link.
-  public let slot: Int
+  package let slot: Int
   /// Number of the connection: no two connections have the same.
-  public let connection: UInt32
+  package let connection: UInt32
 
   /// An id; only tests make their own.
-  public init(slot: Int, connection: UInt32) {
+  package init(slot: Int, connection: UInt32) {
     self.slot = slot
     self.connection = connection
   }
