@@ -157,12 +157,12 @@ package final class SessionCommand: Sendable {
       "Counts a successful or failed login. Failures are also counted by address. Returns "
         + "the user's counts for today: ok and fail."),
     SessionCommand(
-      .stats, "LOGINS from to | FAILURES day [COUNT n] | ACTIVE [ALL] | DURATION | USER uid | APPS",
+      .stats, "LOGINS from to | FAILURES day [COUNT n] | ACTIVE [ALL] | DURATION | USER uid",
       2...5,
       writes: false,
       "Returns statistics. Days are YYYY-MM-DD in UTC. FAILURES lists the users and "
         + "addresses with the most failed logins; if very many fail, its counts are upper "
-        + "bounds. ALL covers all namespaces. DURATION and APPS are based on a sample."),
+        + "bounds. ALL covers all namespaces. DURATION is based on a sample."),
     SessionCommand(
       .sweep,
       "[DRYRUN|REMOVE|REKEY [PLAIN]|UPGRADE] [PATTERN p [DB n]] [RATE keys/s] [FOR s] [CURSOR c]",
@@ -171,8 +171,8 @@ package final class SessionCommand: Sendable {
         + "instead, and DRYRUN only counts them. PATTERN and DB select a framework's own keys. "
         + "Returns the numbers of keys scanned, found without a TTL and changed, some examples, "
         + "and a cursor. REKEY re-encrypts data with the current key, or decrypts it with PLAIN. "
-        + "UPGRADE converts keys to the current format; run it only after upgrading every "
-        + "daemon. FOR limits the run time, and CURSOR resumes a scan. Cursor 0 means that the "
+        + "UPGRADE converts keys to the current format, which the daemon also does by "
+        + "itself. FOR limits the run time, and CURSOR resumes a scan. Cursor 0 means that the "
         + "scan is complete. After a failover, start again without CURSOR."),
     SessionCommand(
       .lock,

@@ -28,9 +28,8 @@ protocol SessionWork: Sendable {
   var needsVersionCheck: Bool { get }
   /// The session that it currently applies to.
   var target: SessionTarget? { get }
-  /// The session that a logout keeps.
-  var sparedSession: SessionTarget? { get }
   var isKeyspaceScan: Bool { get }
+  var convertsKeys: Bool { get }
   var isLogin: Bool { get }
   var isUndoing: Bool { get }
   var confirmsEarlierRevocations: Bool { get }
@@ -56,8 +55,8 @@ extension SessionWork {
   mutating func masterChanged() {}
   var isOutdated: Bool { false }
   var target: SessionTarget? { nil }
-  var sparedSession: SessionTarget? { nil }
   var isKeyspaceScan: Bool { false }
+  var convertsKeys: Bool { false }
   var isLogin: Bool { false }
   var isUndoing: Bool { false }
   var confirmsEarlierRevocations: Bool { false }

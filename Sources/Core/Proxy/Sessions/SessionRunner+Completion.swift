@@ -14,10 +14,7 @@ extension SessionRunner {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
-      if case .value = answer, var release = operation.lockRelease {
-        // A release must be as durable as the grant, which ignores the connection's own durability
-        // setting. So the lock table repeats the release.
-        if client.hasOwnDurability { release.isExecuted = false }
+      if case .value = answer, let release = operation.lockRelease {
         run.savedReply = answer
         return hostCommands.finish(release, of: client, position, run)
       }
@@ -59,10 +56,11 @@ extension SessionRunner {
     case .part(let part):
       part.isReplicated = run.replicatedGeneration != nil
       finishPart(part, answer, on: client)
-    case .call, .cleanup: break
+    case .call, .cleanup, .keyFormat: break
     }
     if client.isInternal { bytes.removeAll(keepingCapacity: true) }
     bytes.withUnsafeBytes { context.answer(client, position, $0) }
+    if case .keyFormat = run.purpose { finishKeyFormatCheck(answer) }
   }
 
   func learn(from operation: SessionOperation, _ answer: SessionReply, isApplied: Bool) {

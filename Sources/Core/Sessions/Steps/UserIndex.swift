@@ -53,7 +53,6 @@ struct EntryStatus: Sendable {
   }
   var createdMilliseconds: Int64 { details.first?.clampedInteger ?? 0 }
   var seenMilliseconds: Int64 { details.dropFirst().first?.clampedInteger ?? 0 }
-  var meta: [UInt8]? { details.dropFirst(4).first?.bulk }
 
   init(_ entry: IndexEntry, _ reply: RESPValue) {
     self.entry = entry
@@ -299,7 +298,7 @@ extension Procedure {
 
   private func scanning(_ user: [UInt8], from cursor: [UInt8]) -> RedisCall {
     let page = [cursor, bytes("COUNT"), bytes(Fragment.pageEntries)]
-    return .command("ZSCAN", movable: [keys.index(ofUser: user)], page)
+    return .command("ZSCAN", [keys.index(ofUser: user)] + page)
   }
 
   /// Examines a page of the index, and requests the next page in the same round trip.
@@ -315,7 +314,7 @@ extension Procedure {
     let (isComplete, isSampled) = (cursor == bytes(0), examined >= earlier.sampleMax)
     var calls = sessions.map { peeking($0, of: earlier.user, false) }
     if !isComplete {
-      let size = RedisCall.command("ZCARD", movable: [keys.index(ofUser: earlier.user)])
+      let size = RedisCall.command("ZCARD", [keys.index(ofUser: earlier.user)])
       calls.append(isSampled ? size : scanning(earlier.user, from: cursor))
     }
     return send(calls) { work, replies in
@@ -345,11 +344,8 @@ extension Procedure {
   }
 
   /// Deletes a user's attached keys, except `spared`. Epochs do not apply to them.
-  ///
-  /// - Parameter end: Keys that were attached from this time on are kept.
   mutating func detach(
-    _ user: [UInt8], sparing spared: [UInt8] = [], before end: Int64? = nil,
-    from bound: [UInt8] = bytes("-inf"),
+    _ user: [UInt8], sparing spared: [UInt8] = [], from bound: [UInt8] = bytes("-inf"),
     pages: Int = 0, then next: @escaping Next
   ) -> SessionStep {
     let index = keys.attached(toUser: user)
@@ -358,11 +354,10 @@ extension Procedure {
       let proceed: Next = { work in
         guard let nextBound, pages < Self.pagesMax else { return next(&work) }
         return work.detach(
-          user, sparing: spared, before: end, from: nextBound, pages: pages + 1, then: next)
+          user, sparing: spared, from: nextBound, pages: pages + 1, then: next)
       }
       let entries = IndexEntry.all(in: answer[0]).filter {
         $0.attached != nil && $0.member != spared
-          && $0.attachedMilliseconds < end ?? .max
       }
       guard !entries.isEmpty else { return proceed(&work) }
       let revocation = Revocation(user: user, index: index, reason: .logout, nonce: bytes(0))

@@ -77,7 +77,7 @@ package struct SessionKeys: Sendable, Equatable {
     guard user.isEmpty else { return key("user:{", user, "}:revoked") }
     return key("sessions:{", Self.hashTag(of: globalEpoch), "}:revoked")
   }
-  /// Exists for 30 days after `SESSION.CREATE IFNOTREVOKED` or a namespace has adopted this id.
+  /// Exists for 30 days after `SESSION.CREATE IFNOTREVOKED` has adopted this id.
   func adoptionMarker(_ stored: [UInt8]) -> [UInt8] {
     let handle = IndexMember.handle(of: IndexMember.session(stored))
     return once(bytes("adopted:\(handle)"), beside: session(stored))
@@ -88,9 +88,9 @@ package struct SessionKeys: Sendable, Equatable {
   package var active: [UInt8] { key("sessions:active", []) }
   /// ``active`` for any namespace. All are in one hash slot with ``namespaces``.
   func active(in namespace: Namespace) -> [UInt8] {
-    guard namespace.isNamed else { return active }
-    return key("sessions:{", Self.hashTag(of: active), "}:active:") + namespace.name
+    namespace.isNamed ? namedActivePrefix + namespace.name : active
   }
+  var namedActivePrefix: [UInt8] { key("sessions:{", Self.hashTag(of: active), "}:active:") }
   /// The named namespaces: a sorted set by the latest expiry of their sessions.
   var namespaces: [UInt8] { key("sessions:{", Self.hashTag(of: active), "}:namespaces") }
   /// The users with the most sessions.

@@ -43,9 +43,7 @@ extension Console {
       .init($0.number, reason: $0.reason)
     }
     let sessions = facts.outage == nil ? await sessionStatistics("ACTIVE", "ALL") : [:]
-    if !sessions.isEmpty { facts.unnamedApps = await sessionStatistics("APPS").keys.sorted() }
     facts.largestUserSessions = sessions["largest_user"]?.integerValue ?? 0
-    facts.keyLayout = sessions["layout"]?.text
     if facts.cluster != nil, facts.outage == nil {
       let gateway = daemon.gateway
       let scan = UntaggedIndexScan(prefix: daemon.live.current.gateway.proxy.sessions.prefix)
