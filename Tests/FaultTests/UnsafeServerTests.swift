@@ -108,6 +108,13 @@ import Testing
       try await expect("holdfastd", check + setting("replay=often"), status: 78, "replay")
       try await expect("holdfastd", narrow, status: 78, "+wait", "durability.mode: async")
       try await expect("holdfastd", narrow + setting("durability.mode=async"), status: 0)
+      let admin = try await LabClient.connect(lab.initialMaster.endpoint)
+      for (layout, isRefused) in [("former", true), ("moving", true), ("braces", false)] {
+        _ = try await admin.pipeline([["SELECT", "1"], ["SET", "sessions:layout", layout]])
+        try await expect(
+          "holdfastd", check, status: isRefused ? 78 : 0, isRefused ? "sessions upgrade" : "accepts"
+        )
+      }
       for replica in lab.nodes.dropFirst() { await replica.kill() }
       try await expect("holdfastd", check, status: 78, "no replica is in sync")
       withExtendedLifetime(folder) {}

@@ -50,6 +50,8 @@ struct RemovedKeyTests {
   }
 
   @Test func theTwoLimitsOfDedicatedConnectionsAreIndependent() throws {
-    #expect(try load(minimum + "pool: {leasedPerWorker: 9}").gateway.proxy.blockingMax == 2048)
+    let settings = try load(minimum + "pool: {leasedPerWorker: 9}")
+    #expect(settings.gateway.proxy.blockingMax == 2048)
+    #expect(settings.changedDefaults.contains { $0 == ("pool.blockingPerWorker", "0", "2048") })
   }
 }

@@ -2,6 +2,8 @@
 import Doctor
 import Failover
 import Monitor
+import RESP
+import Sessions
 import Settings
 
 /// Finds out whether this release could take over from a running one without failing requests.
@@ -31,7 +33,27 @@ package enum UpgradeCheck {
       "Writes would fail, because \($0). Restore a replica, remove the dead ones from the servers' "
         + "lists, or set durability.minReplicas: 0."
     }
-    return await monitor.examine(facts).refusals + [replicas].compactMap { $0 }
+    let keyFormat = await keyFormatProblem(settings, monitor)
+    return await monitor.examine(facts).refusals + [replicas, keyFormat].compactMap { $0 }
+  }
+
+  /// The running release serves sessions while it converts their keys. This one would not.
+  private static func keyFormatProblem(_ settings: Settings, _ monitor: TopologyMonitor) async
+    -> String?
+  {
+    guard !settings.cluster.isEnabled, let master = monitor.status.view.address else { return nil }
+    let sessions = settings.gateway.proxy.sessions
+    let (key, current) = ClusterKeyNames(prefix: sessions.prefix, database: Int(sessions.database))
+      .requiredLayout
+    let read = [
+      ["SELECT", "\(sessions.database)"], ["GET", String(decoding: key, as: UTF8.self)],
+    ]
+    guard let replies = await monitor.replies(to: read, at: master), replies.first == .simple("OK"),
+      case .bulk(let layout)? = replies.last, !layout.elementsEqual(current.utf8)
+    else { return nil }
+    return
+      "Sessions would stop while their keys are converted from format 1. Run 'holdfast sessions "
+      + "upgrade --yes' with the running release first."
   }
 
   private static func poll(

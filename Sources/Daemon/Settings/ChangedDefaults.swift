@@ -13,7 +13,9 @@ extension Settings {
 
   /// The keys that no source sets, and that had another value in release 1.3.
   package var changedDefaults: [(key: String, old: String, new: String)] {
-    Self.formerDefaults.compactMap { path, old in
+    var former = Array(Self.formerDefaults)
+    if sources["pool.leasedPerWorker"] != nil { former.append(("pool.blockingPerWorker", "0")) }
+    return former.compactMap { path, old in
       guard let key = KeyTable.byPath[path], sources[key.path] == nil, let new = key.text(self),
         new != old
       else { return nil }

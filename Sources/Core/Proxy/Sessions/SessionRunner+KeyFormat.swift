@@ -39,7 +39,9 @@ extension SessionRunner {
     backlog.keyFormat = .due
     // After one of the daemon's own errors, the next tick checks again if a command still waits.
     guard ErrorWord(of: text) == nil else { return }
-    resumeWaiting(refusal: "\(text) (while checking or converting the key format of sessions)")
+    let refusal = "\(text) (while checking or converting the key format of sessions)"
+    context.note(.masterRefuses(refusal), about: "key format")
+    resumeWaiting(refusal: refusal)
   }
 
   /// Checks again after a reload has moved the sessions to another database or prefix.

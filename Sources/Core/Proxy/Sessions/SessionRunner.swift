@@ -214,8 +214,8 @@ final class SessionRunner: WorkerComponent {
           if !client.isInternal || client.origin == .callLane { route(client).meter.noMaster() }
           let upstream = route(client)
           let reason =
-            upstream.sessionLeaseReason(for: run) ?? upstream.pauseReason(of: client)
-            ?? keyFormatReason(of: client) ?? upstream.waitReason
+            upstream.sessionLeaseReason(for: run) ?? keyFormatReason(of: client)
+            ?? upstream.pauseReason(of: client) ?? upstream.waitReason
           advance(client, position, .error(ErrorReply.noMaster(reason)))
           continue
         }
