@@ -19,6 +19,7 @@ import Testing
           in: TestDirectory())
         #expect(run.status == .exited(hasCookies ? 1 : 0), "\(meta): \(run)")
         #expect(run.output.contains("remember-me") == hasCookies, "\(meta): \(run)")
+        #expect(run.output.contains("will survive") != hasCookies, "\(meta): \(run)")
         #expect(try await client.command("SESSION.GET", id) == .null)
       }
     }

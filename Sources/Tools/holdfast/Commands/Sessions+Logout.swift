@@ -10,9 +10,12 @@ extension Sessions {
       abstract: "Revoke all sessions of one user, or of all users.",
       discussion: """
         Exits with 0 if at least one session was revoked, even if no replica has confirmed it yet. \
-        Exits with 1 if there was no session to revoke, if the user's app has remember-me \
-        cookies, or if the command failed.
+        Exits with 1 if there was no session to revoke, if the command failed, or if the user's \
+        sessions show that remember-me cookies can undo it. --everybody only warns about those.
         """)
+
+    private static let cookieWarning =
+      "Remember-me cookies can log devices in again, until their app replaces its tokens."
 
     @Argument(help: "The user name.") var user: String?
     @Flag(help: "Log out all users, for example after cookies have leaked.") var everybody = false
@@ -39,7 +42,7 @@ extension Sessions {
       let reply = try format.withProgress("Logging out all users") { progress in
         try common.connect(timeoutSeconds: 600, progress: progress).ask(["SESSION.LOGOUTALL", "*"])
       }
-      warn("Remember-me cookies can log devices in again, until the apps replace their tokens.")
+      warn(Self.cookieWarning)
       try printRevoked(reply, format)
     }
 
@@ -49,11 +52,9 @@ extension Sessions {
       let reply = try common.ask(
         app.wrap(["SESSION.LOGOUTALL", user]), timeoutSeconds: Common.redisSeconds)
       app.warnAboutOthers(common, foundNothing: Fields(reply).number("count") == 0)
-      try printRevoked(reply, format)
-      guard sessions?.contains(where: Self.hasRememberMe) == true else { return }
-      throw Failure(
-        "The user is not logged out yet, because this app's remember-me cookies can log the devices "
-          + "in again. Call the driver's logout everywhere in the app, which also ends those.")
+      if sessions == nil { warn(Self.cookieWarning) }
+      let isRemembered = sessions?.contains(where: Self.hasRememberMe) == true
+      try printRevoked(reply, format, isRemembered: isRemembered)
     }
 
     /// Only the app can invalidate such cookies, so its driver marks the sessions.

@@ -164,11 +164,20 @@ private func readID() throws -> String {
   return line
 }
 
-func printRevoked(_ reply: RESPValue, _ format: JSONFlag) throws {
+/// - Parameter isRemembered: Whether a remember-me cookie can log the devices in again.
+func printRevoked(_ reply: RESPValue, _ format: JSONFlag, isRemembered: Bool = false) throws {
   let count = Fields(reply).number("count")
   let isConfirmed = Fields(reply).text("state") == "confirmed"
-  format.print(
-    .fields([("ended", RESPValue.integer(count)), ("confirmed", .boolean(isConfirmed))]),
-    or: Sessions.text(revoked: count, isConfirmed: isConfirmed))
-  if count == 0 { throw ExitCode.failure }
+  let text =
+    isRemembered
+    ? "Revoked \(counted(count, "session")), but the app's remember-me cookies can log the user in "
+      + "again. To end those, call the driver's logout everywhere in the app, with its remember-me "
+      + "hook if it needs one.\n"
+    : Sessions.text(revoked: count, isConfirmed: isConfirmed)
+  let fields: [(String, RESPValue)] = [
+    ("ended", .integer(count)), ("confirmed", .boolean(isConfirmed)),
+    ("remember-me", .boolean(isRemembered)),
+  ]
+  format.print(.fields(fields), or: text)
+  if count == 0 || isRemembered { throw ExitCode.failure }
 }
