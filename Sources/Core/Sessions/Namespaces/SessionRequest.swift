@@ -33,7 +33,8 @@ package struct SessionRequest {
       return "ERR SESSION.IN: the namespace must be \(Namespace.nameRule)"
     }
     return "ERR SESSION.IN: namespace@time is no longer supported; finish the switch to the name "
-      + "on Holdfast 1.3, then keep the name and remove the driver's namespace_since"
+      + "on Holdfast 1.3, then keep the name and remove the driver's namespace_since, and any "
+      + "migration from another store"
   }
 
   package static func isWrapper(_ name: UnsafeRawBufferPointer) -> Bool {
