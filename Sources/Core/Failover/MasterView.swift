@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The state of the master as published to the workers. Each change is a new value.
-package struct MasterView: Sendable, Equatable {
+///
+/// Workers test it for every command. Unless such a test is inlinable, it copies the whole view.
+@usableFromInline package struct MasterView: Sendable, Equatable {
   /// Whether the node of this generation may be used.
-  package enum State: Sendable, Equatable {
+  @usableFromInline package enum State: Sendable, Equatable {
     /// The master is verified. It is provisional until a majority of the sentinels confirms it, and
     /// no lock is granted until then.
     case serving(isProvisional: Bool)
@@ -20,9 +22,9 @@ package struct MasterView: Sendable, Equatable {
   /// The Redis process of that generation (`run_id` of `INFO server`).
   package var runID: String?
   /// Whether that node may be used.
-  package var state: State
+  @usableFromInline package var state: State
   /// While this is set, writes wait and reads continue.
-  package var fence: Fence?
+  @usableFromInline package var fence: Fence?
   /// The number of replicas with a priority above 0, including those that are down. If there are
   /// others, a former master counts only once it replicates.
   package var replicaCount: Int
@@ -78,7 +80,7 @@ package struct MasterView: Sendable, Equatable {
     state: .waiting(reason: "no master has been verified yet"))
 
   /// Whether failover is impossible, so that requests should not wait.
-  package var isFailoverImpossible: Bool {
+  @inlinable package var isFailoverImpossible: Bool {
     switch state {
     case .failoverImpossible: true
     case .serving, .waiting: false
@@ -93,19 +95,19 @@ package struct MasterView: Sendable, Equatable {
   }
 
   /// Whether writes wait.
-  package var isFenced: Bool { fence != nil }
+  @inlinable package var isFenced: Bool { fence != nil }
 
   /// Whether the master is used although no majority of sentinels has confirmed it.
-  package var isProvisional: Bool { state == .serving(isProvisional: true) }
+  @inlinable package var isProvisional: Bool { state == .serving(isProvisional: true) }
 
   /// Whether locks may be granted: the master is confirmed and no failover is pending.
-  package var allowsLocks: Bool { state == .serving(isProvisional: false) && !isFenced }
+  @inlinable package var allowsLocks: Bool { state == .serving(isProvisional: false) && !isFenced }
 
   /// Whether this many promotable replicas are known to be up and replicating.
   package func hasReplicas(atLeast count: Int) -> Bool { availableReplicaCount ?? 0 >= count }
 
   /// Whether requests may be sent to the node of this generation.
-  package var isServing: Bool {
+  @inlinable package var isServing: Bool {
     switch state {
     case .serving: true
     case .waiting, .failoverImpossible: false
@@ -114,7 +116,7 @@ package struct MasterView: Sendable, Equatable {
 }
 
 /// A pause of writes to a reachable master, because they could be lost in a switch.
-package struct Fence: Sendable, Equatable {
+@usableFromInline package struct Fence: Sendable, Equatable {
   /// Increases with each fence since the daemon started.
   package var number: UInt64
   /// The explanation in the error of a request that waits too long.
