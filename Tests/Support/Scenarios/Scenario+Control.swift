@@ -35,7 +35,8 @@ extension Scenario {
       // Replicated writes wait for Sentinel's announcement, which hides what repointing saves.
       let hiding: [Feature] = feature == .repointing ? [.durability] : []
       // With this seed, a non-idempotent write is in flight when the host is lost.
-      let seed = Scenario.firstEventSeed + (feature == .exactlyOnce ? 1 : 0)
+      let offset: UInt64 = mode == .sentinel ? 2 : 1
+      let seed = Scenario.firstEventSeed + (feature == .exactlyOnce ? offset : 0)
       return Scenario(event, mode: mode, seed: seed, without: omitted + hiding)
     }
 
