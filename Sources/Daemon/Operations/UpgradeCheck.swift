@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
 import Failover
+import Gateway
 import Monitor
+import Proxy
 import RESP
 import Sessions
 import Settings
