@@ -62,8 +62,8 @@ extension Envelopes {
       upstream.report(link, .readOnly)
       if !upstream.errorHandler.deferFirst(link, retryMilliseconds: now + 50) { deliver(reply) }
     case .aborted(isDemoted: false):
-      // Without a writer, the retry has no envelope and gets Redis' own reply.
-      discardWriter(of: stamp)
+      // The retry then has no envelope, and gets Redis' own reply.
+      upstream.stampState.registries[stamp.database]?.suspend(writer: stamp.writer)
       wire.hasAbortedWrite = true
       if !upstream.errorHandler.deferFirst(link, retryMilliseconds: now) { deliver(reply) }
     case .broken:

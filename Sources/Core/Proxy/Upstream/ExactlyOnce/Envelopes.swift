@@ -163,7 +163,7 @@ struct Envelopes: UpstreamComponent {
     guard let runID = link.facts.runID, let clientID = link.facts.clientID else { return nil }
     if !wire.hasEnvelopes { wire.stampCount = 0 }
     let stamp = upstream.stampState.registries[link.prepared.database]?
-      .issue(for: link.slot, after: wire.stampCount)
+      .issue(for: link.slot, isShared: link.isShared, after: wire.stampCount)
     wire.stampCount += 1
     stamp?.sender = (runID, clientID)
     stamp?.origin = upstream.ledger.origin(link: link.slot, at: now)

@@ -51,11 +51,13 @@ struct StampRegistry {
   private var registerAt = Int64.min
   private var checkedAt = Int64.min / 2
   private var isUsedSinceCheck = false
+  /// See ``suspend(writer:)``.
+  private var isSuspended = false
 
   init(database: Int) { self.database = database }
 
-  var hasWriter: Bool { current != nil }
-  var key: StampSet? { current?.key }
+  var hasWriter: Bool { current != nil && !isSuspended }
+  var key: StampSet? { isSuspended ? nil : current?.key }
 
   func dueTask(at now: Int64) -> Task? {
     if now >= registerAt { return .register }
@@ -64,8 +66,8 @@ struct StampRegistry {
   }
 
   mutating func registered(_ writer: Writer, at now: Int64) {
-    if current == nil { current = writer } else { (current, next) = (next ?? current, writer) }
-    (registerAt, checkedAt) = (now + Self.rotationMilliseconds, now)
+    if hasWriter { (current, next) = (next ?? current, writer) } else { current = writer }
+    (registerAt, checkedAt, isSuspended) = (now + Self.rotationMilliseconds, now, false)
   }
 
   mutating func refused(isTransient: Bool, at now: Int64) {
@@ -79,13 +81,22 @@ struct StampRegistry {
     if current?.id == id { self = Self(database: database) }
   }
 
+  /// Stops issuing stamps for shared links until another writer is registered. An app's transaction
+  /// keeps its stamp. Without one, a master that rejects writes would reject the transaction's
+  /// scripts only inside `EXEC`, which is too late for a retry.
+  mutating func suspend(writer id: String) {
+    guard current?.id == id, !isSuspended else { return }
+    (isSuspended, next, registerAt) = (true, nil, .min)
+  }
+
   /// Each stamp in flight gets its own counter, because Redis can reject one envelope and execute
   /// the next.
   ///
   /// - Parameters:
   ///   - link: The link's index. Successive connections share its counters.
   ///   - earlierCount: How many of the link's stamps may be in flight.
-  mutating func issue(for link: Int, after earlierCount: Int) -> Stamp? {
+  mutating func issue(for link: Int, isShared: Bool, after earlierCount: Int) -> Stamp? {
+    if isSuspended, isShared { return nil }
     current?.number += 1
     guard let writer = current else { return nil }
     isUsedSinceCheck = true
