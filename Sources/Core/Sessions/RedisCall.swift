@@ -2,7 +2,9 @@
 import RESP
 
 /// An encoded Redis command for the session database.
-package struct RedisCall: Sendable, Equatable {
+///
+/// What `Proxy` uses for every call is public, because the optimizer inlines only that.
+public struct RedisCall: Sendable, Equatable {
   /// Whether a call may be retried when its outcome is unknown.
   package enum Replay: Sendable, Equatable {
     /// Changes nothing.
@@ -68,12 +70,12 @@ package struct RedisCall: Sendable, Equatable {
 
   /// The number of requests pipelined before this call. Pass each of their replies to
   /// ``SessionOperation/receivedLead(_:)``.
-  package var leadCount: Int { lead.count }
+  public var leadCount: Int { lead.count }
   /// The size of the request without the leading ones.
-  package var byteCount: Int { frame.count - lead.byteCount }
+  public var byteCount: Int { frame.count - lead.byteCount }
 
   /// Passes each request in order, the call itself last. They are empty after ``forgetFrame()``.
-  package func forEachRequest(_ body: (UnsafeRawBufferPointer, _ isLead: Bool) -> Void) {
+  public func forEachRequest(_ body: (UnsafeRawBufferPointer, _ isLead: Bool) -> Void) {
     frame.withUnsafeBytes { bytes in
       func part(_ range: Range<Int>, isLead: Bool) {
         body(UnsafeRawBufferPointer(rebasing: bytes[range]), isLead)
@@ -234,7 +236,7 @@ package struct RedisCall: Sendable, Equatable {
   private static let digits = (0...9).map { bytes($0) }
 
   /// Frees the encoded request after it was sent. The sender keeps its own copy for retries.
-  package mutating func forgetFrame() {
+  public mutating func forgetFrame() {
     frame = []
     target = .anyShard
     lead.byteCount = 0

@@ -2,9 +2,11 @@
 import RESP
 
 /// The static description of a session command.
-package final class SessionCommand: Sendable {
+///
+/// It is public so that the optimizer inlines comparisons of its kind into `Proxy`.
+public final class SessionCommand: Sendable {
   /// The commands, in the order of `SESSION.HELP`.
-  package enum Kind: UInt8, Sendable, CaseIterable {
+  public enum Kind: UInt8, Sendable, CaseIterable {
     case create, get, set, touch, regenerate, destroy, bind
     case list, kill, logoutAll, attach, `import`, login, stats, sweep
     case lock, extend, unlock, help
