@@ -18,7 +18,7 @@ import Testing
 
   @Test func aLongTimeoutDoesNotDelayTheGate() {
     let shard = InSyncShard(replicas: [1, 2]) {
-      $0.durability = .replicated(.all, timeoutMilliseconds: 3000)
+      $0.durability = .replicated(.inSync, timeoutMilliseconds: 3000)
     }
     shard.acknowledging = []
     #expect(shard.send("SET a 1", for: 1500).isEmpty)

@@ -174,7 +174,8 @@ def longest_pause(clients: Iterable[Client], since: float) -> float:
 
 
 def symptoms(found: list[Anomaly], clients: Iterable[Client], crashes: int, since: float = 0.0,
-             until: float = math.inf, failovers: int = 0, stops: int = 0, excused: Collection[Request] = ()) -> Symptoms:
+             until: float = math.inf, failovers: int = 0, stops: int = 0,
+             excused: Collection[Request] = ()) -> Symptoms:
     """The anomalies, and these clients' error codes, beyond what the manual allows for this many crashes of masters.
 
     A crash affects the one request that a client has in flight: a non-idempotent command may return UNCERTAIN, and a
