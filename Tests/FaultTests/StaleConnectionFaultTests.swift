@@ -14,8 +14,10 @@ struct StaleConnectionFaultTests {
     }
     try await Topology.with(options) { lab in
       let master = lab.initialMaster
+      // Replicated writes would queue in the daemon behind the first, and never reach the master.
       let arguments =
-        ["--redis", "\(master.endpoint)"] + setting("redis.commandTimeoutMilliseconds=600")
+        ["--redis", "\(master.endpoint)"]
+        + setting("redis.commandTimeoutMilliseconds=600", "durability.mode=async")
       try await withDaemon(try await Daemon.start(arguments: arguments)) { daemon in
         for round in 0..<(TestRun.isLong ? 3 : 1) {
           try await Self.freezeWithUnread(master, daemon, round)
