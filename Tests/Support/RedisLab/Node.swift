@@ -202,11 +202,18 @@ package final class Node: Sendable, CustomStringConvertible {
     state.withLock { $0 = State(process: process) }
     try await eventually("answer of \(self)") {
       guard process.isRunning else { return true }
-      // Make sure that the reply is not from another process that took the port.
-      guard try await self.info("server")["process_id"] == "\(process.pid)" else { return false }
-      // Redis answers `INFO` while loading, but no data commands. A sentinel lacks this field.
-      guard isLoaded else { return true }
-      return try await self.info("persistence")["loading"] != "1"
+      do {
+        // Make sure that the reply is not from another process that took the port.
+        guard try await self.info("server")["process_id"] == "\(process.pid)" else { return false }
+        // Redis answers `INFO` while loading, but no data commands. A sentinel lacks this field.
+        guard isLoaded else { return true }
+        return try await self.info("persistence")["loading"] != "1"
+      } catch LabError.timeout {
+        // A daemon can hold a restarted master before its first reply, and until a failover.
+        return (readFile(self.logFile) ?? "").split(separator: "\n").contains {
+          $0.hasPrefix("\(process.pid):") && $0.contains("Ready to accept connections")
+        }
+      }
     }
     guard process.isRunning else {
       let tail = (readFile(logFile) ?? "").split(separator: "\n").suffix(5).joined(separator: "\n")
