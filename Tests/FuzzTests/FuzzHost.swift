@@ -151,9 +151,7 @@ final class FuzzHost {
     let now = rig.now
     switch action {
     case .lock(let ask):
-      locks.execute(
-        ask.arguments, of: lockClient(ask), isExecuted: ask.isExecuted, nowMilliseconds: now,
-        random: &random)
+      locks.execute(ask, of: lockClient(ask), nowMilliseconds: now, random: &random)
     case .console(let ask):
       reached.count("console command")
       answerConsole(ask)

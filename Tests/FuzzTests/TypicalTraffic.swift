@@ -14,6 +14,8 @@ enum TypicalTraffic {
       ["WATCH k1", "MULTI", "SET k1 v", "EXEC"],
       ["HELLO 3", "SUBSCRIBE c", "UNSUBSCRIBE c"],
       ["SESSION.GET \(id)", "SESSION.REGENERATE \(id)"],
+      ["SESSION.GET \(id) TURN /", "SESSION.SET \(id) {\"a\":1} VERSION 1 MERGE {} CHECK WAIT 20"],
+      ["SESSION.LOCK \(id) WAIT 20 OPEN", "SESSION.GET \(id) TURN /page NOWAIT"],
       ["SESSION.LIST u1", "SESSION.LOGOUTALL u1"],
       ["KEYS *"],
     ])

@@ -78,6 +78,8 @@ final class Runner {
   var configuration: SessionConfiguration
   let isReplaying: Bool
   var isConfirming = true
+  /// 2027-01-06T08:00:00Z.
+  let unixMilliseconds: Int64 = 1_799_222_400_000
   var isFenced = false
   /// The argument of `SESSION.IN` for every command.
   var selector: String?
@@ -120,7 +122,7 @@ final class Runner {
     let words: [[UInt8]] = wrapper + [bytes("session.") + arguments[0]] + arguments.dropFirst()
     let context = SessionContext(configuration, pendingEpochs: pendingEpochs, reads: reads)
     let parsed = RequestArguments.withView(of: words) {
-      SessionOperation.parse($0, context, random: &random)
+      SessionOperation.parse($0, context, unixMilliseconds: unixMilliseconds, random: &random)
     }
     switch parsed {
     case .refused(let reply): return reply

@@ -18,6 +18,8 @@ struct ArgumentReader {
   let clientDatabase: Int64?
   /// The command's data, if it was already compressed.
   var packed: StoredData?
+  /// The time of day, which only `SESSION.SET` needs.
+  var unixMilliseconds: Int64 = 0
   let request: SessionRequest
   private var arguments: RequestArguments { request.arguments }
   private var position = 1
@@ -95,6 +97,23 @@ struct ArgumentReader {
 
   mutating func seconds(of option: String) throws(CommandError) -> Int64 {
     try number(of: option, in: 1...Self.secondsMax, unit: "seconds")
+  }
+
+  mutating func wait() throws(CommandError) -> Int64 {
+    try number(of: "WAIT", in: 0...3_600_000, unit: "milliseconds")
+  }
+
+  mutating func route(of option: String) throws(CommandError) -> AppRoute {
+    AppRoute(try value(of: option), in: request.namespace)
+  }
+
+  /// A random text by which a retry is recognized. It becomes a part of a lock's token.
+  mutating func nonce() throws(CommandError) -> [UInt8] {
+    let nonce = try value(of: "NONCE")
+    guard (16...64).contains(nonce.count),
+      nonce.allSatisfy({ (0x30...0x39).contains($0) || (0x61...0x66).contains($0 | 0x20) })
+    else { throw failure("NONCE must be 16 to 64 random hexadecimal digits") }
+    return nonce
   }
 
   mutating func rate() throws(CommandError) -> Int64 {

@@ -90,22 +90,29 @@ public final class SessionCommand: Sendable {
         + "of ID, and a USER for whom SESSION.LOGOUTALL ran. Errors: SESSIONLIMIT, IDTAKEN, "
         + "NOSESSION, TOOBIG."),
     SessionCommand(
-      .get, "id [IP addr|ANYIP] [NOTOUCH] [SLIDE s] [FULL] [REASON]", 2...9, writes: true,
+      .get, "id [IP addr|ANYIP] [NOTOUCH] [SLIDE s] [FULL] [REASON] [TURN route [WAIT ms|NOWAIT]]",
+      2...13, writes: true,
       "Returns the data, version, user, TTL in ms and, if the session was regenerated, its "
         + "new id. Returns nil if there is no session, or NOSESSION and the cause with REASON. "
         + "Extends the idle timeout unless NOTOUCH is given; SLIDE forces that if the last "
         + "extension is at least s seconds old. FULL adds created, seen, absolute and "
         + "authenticated (Unix times in ms), ip, meta and handle. If a REPORT binding does not "
-        + "match, the reply ends with mismatch = 1. ANYIP skips the binding check. Errors: "
-        + "BINDMISMATCH."),
+        + "match, the reply ends with mismatch = 1. ANYIP skips the binding check. TURN first "
+        + "waits briefly for the session's other requests, unless the route only reads, and adds "
+        + "mismatch, token and former. Errors: BINDMISMATCH, LOCKBUSY."),
     SessionCommand(
-      .set, "id data [VERSION v] [MERGE base] [TOKEN t] [KEEPTTL] [UNLOCK]", 3...11, writes: true,
+      .set,
+      "id data [VERSION v] [MERGE base [CHECK [LASTWINS json] [DRYRUN]]] [TOKEN t] [KEEPTTL] "
+        + "[UNLOCK] [WAIT ms] [ROUTE route] [NONCE hex]", 3...21, writes: true,
       "Replaces the data of a live session and returns its version. VERSION requires that "
         + "version, and TOKEN requires the lock. With MERGE, a version conflict is resolved by "
         + "applying the top-level differences between the JSON objects base and data to the "
         + "stored data. Unchanged data keeps its version. Extends the idle timeout unless "
-        + "KEEPTTL is given. UNLOCK releases the lock of TOKEN if the write succeeds. Errors: "
-        + "NOSESSION, CONFLICT, LOCKLOST, TOOBIG."),
+        + "KEEPTTL is given. UNLOCK releases the lock or turn of TOKEN if the write succeeds. "
+        + "CHECK refuses to overwrite another request's change, except to the keys in LASTWINS. "
+        + "DRYRUN only checks. WAIT waits for another request's lock. ROUTE names the route for "
+        + "turns. A retry with the same NONCE gets the first attempt's result. Errors: "
+        + "NOSESSION, CONFLICT, LOCKBUSY, LOCKLOST, TOOBIG."),
     SessionCommand(
       .touch, "id [IP addr] [IDLE s] [ABSOLUTE s] [META json]", 2...10, writes: true,
       "Extends the idle timeout and applies the given options. ABSOLUTE counts from now. "
@@ -178,18 +185,19 @@ public final class SessionCommand: Sendable {
         + "scan is complete. After a failover, start again without CURSOR."),
     SessionCommand(
       .lock,
-      "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms] [GET [option ...]]",
-      2...24, writes: true,
+      "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms] [NONCE hex] "
+        + "[GET|OPEN [option ...]]", 2...26, writes: true,
       "Locks a session. Returns a token and a fencing number. RENEW keeps extending the lock for "
         + "up to that time, while its owner holds it. GET comes last, and takes the options of "
         + "SESSION.GET. If the session could be read without another round trip, the reply ends "
-        + "with it. Errors: LOCKBUSY, NOMASTER."),
+        + "with it. OPEN also waits out a failover, and replies like SESSION.GET with TURN. A "
+        + "retry with the same NONCE recovers its own lock. Errors: LOCKBUSY, NOMASTER."),
     SessionCommand(
       .extend, "id token ms", 4...4, writes: true,
       "Sets the TTL of a lock. Returns 1, or 0 if the token does not hold the lock."),
     SessionCommand(
       .unlock, "id token [NOWAIT]", 3...4, writes: true,
-      "Releases a lock. Returns 1, or 0 if the token does not hold the lock. A retry shortly "
+      "Releases a lock or turn. Returns 1, or 0 if the token does not hold the lock. A retry soon "
         + "after the release returns 1 too. NOWAIT replies before replicas have the release, "
         + "which is repeated if a failover loses it."),
     SessionCommand(

@@ -53,9 +53,11 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// - Parameters:
   ///   - random: The source of ids and nonces: `SystemRandomNumberGenerator`, except in tests.
   ///   - clientDatabase: The client's selected database, where attached and imported keys are.
+  ///   - unixMilliseconds: The time of day, by which a save recognizes a refreshed time.
   package static func parse(
     _ arguments: RequestArguments, _ context: SessionContext,
-    clientDatabase: Int64? = nil, random: inout some RandomNumberGenerator
+    clientDatabase: Int64? = nil, unixMilliseconds: Int64 = 0,
+    random: inout some RandomNumberGenerator
   ) -> Parsed {
     guard let request = SessionRequest(arguments) else {
       return .refused(.error(SessionRequest.refusal(of: arguments)))
@@ -63,7 +65,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
     guard let name = request.arguments.argument(0), let command = SessionCommand.named(name) else {
       return .refused(.error("ERR unknown SESSION command; see SESSION.HELP"))
     }
-    return parse(command, request, context, clientDatabase: clientDatabase, random: &random)
+    return parse(
+      command, request, context, clientDatabase: clientDatabase, unixMilliseconds: unixMilliseconds,
+      random: &random)
   }
 
   /// Parses the arguments of a command that was already looked up.
@@ -72,12 +76,12 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   ///   ``SessionContext/dataToPack(_:_:)``.
   package static func parse(
     _ command: SessionCommand, _ request: SessionRequest, _ context: SessionContext,
-    packed: StoredData? = nil, clientDatabase: Int64? = nil,
+    packed: StoredData? = nil, clientDatabase: Int64? = nil, unixMilliseconds: Int64 = 0,
     random: inout some RandomNumberGenerator
   ) -> Parsed {
     do throws(CommandError) {
       var reader = try ArgumentReader(command, request, clientDatabase: clientDatabase)
-      reader.packed = packed
+      (reader.packed, reader.unixMilliseconds) = (packed, unixMilliseconds)
       let work = try context.work(for: command, &reader, &random)
       try reader.finish()
       return .operation(SessionOperation(command, consume work))
@@ -208,6 +212,12 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
 
   /// The lock to release after a successful write.
   package var lockRelease: LockRelease? { work.lockRelease }
+
+  /// The turn that a read asks for.
+  package var turnOption: TurnOption? { work.turnOption }
+
+  /// What a `SESSION.SET` with this reply says about its request.
+  package func outcome(of reply: SessionReply) -> SaveOutcome { work.outcome(of: reply) }
 
   /// Cleanup to run after the reply, which does not depend on it.
   package var remainder: SessionOperation? {

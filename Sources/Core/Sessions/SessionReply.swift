@@ -40,6 +40,8 @@ extension SessionReply {
     .value(.map(pairs.map { RESPValue.Pair(key: .bulk(Array($0.0.utf8)), value: $0.1) }))
   }
 
+  var errorWord: ErrorWord? { if case .error(let text) = self { ErrorWord(of: text) } else { nil } }
+
   func field(_ name: String) -> RESPValue? {
     if case .fields(let fields) = self { fields.first { $0.name == name }?.value } else { nil }
   }

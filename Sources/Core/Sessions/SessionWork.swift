@@ -39,6 +39,8 @@ protocol SessionWork: Sendable {
   var activation: Activation? { get }
   var remainder: (any SessionWork)? { get }
   var lockRelease: LockRelease? { get }
+  var turnOption: TurnOption? { get }
+  func outcome(of reply: SessionReply) -> SaveOutcome
 }
 
 extension SessionWork {
@@ -66,6 +68,8 @@ extension SessionWork {
   var activation: Activation? { nil }
   var remainder: (any SessionWork)? { nil }
   var lockRelease: LockRelease? { nil }
+  var turnOption: TurnOption? { nil }
+  func outcome(of reply: SessionReply) -> SaveOutcome { SaveOutcome(writingRoute: nil, turnEnd: nil) }
 }
 
 extension SessionStep {

@@ -63,6 +63,7 @@ final class WorkerLoop: ReactorWork {
     worker = Worker(configuration: configuration.proxy)
     let statistics = shared.statistics
     if configuration.proxy.isExactlyOnce { worker.share(shared.versionReads) }
+    worker.share(shared.routes)
     worker.requireKeyFormatChecks()
     worker.host.acknowledgesRevocations = true
     worker.host.rememberLogout = { [recent = shared.revocations.recent] in

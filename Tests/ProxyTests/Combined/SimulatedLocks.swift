@@ -58,9 +58,7 @@ final class SimulatedLocks {
       if clients.last != ask.client { clients.append(ask.client) }
       let client = LockClient(
         connection: UInt64(clients.count - 1), position: ask.position, process: 1)
-      locks.execute(
-        ask.arguments, of: client, isExecuted: ask.isExecuted, nowMilliseconds: now, random: &random
-      )
+      locks.execute(ask, of: client, nowMilliseconds: now, random: &random)
     case .callAnswered(let ticket, let reply):
       locks.answered(ticket, reply, nowMilliseconds: now, random: &random)
     default: break

@@ -55,7 +55,7 @@ struct LockModel {
     if let token = held {
       let left = (values[key]?.expiryMilliseconds ?? now) - now
       guard token.starts(with: own) else {
-        return .array([.bulk(Array("NONE".utf8)), .integer(freed), .integer(left)])
+        return .array([.text("NONE"), .integer(freed), .integer(left), .integer(0), .bulk(token)])
       }
       return .array([
         .ok, .integer(arguments[0].isEmpty ? freed : 1), .bulk(token),

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
+import Sessions
 
 /// A lock or operator command, which the host answers instead of the worker.
 package struct HostAsk: Sendable, Equatable {
@@ -16,4 +17,18 @@ package struct HostAsk: Sendable, Equatable {
   package var arguments: [[UInt8]]
   /// Whether the command is a `SESSION.UNLOCK` that Redis has already executed.
   package var isExecuted = false
+  /// Set instead of ``arguments`` to take or end a turn.
+  package var turn: TurnRequest?
+}
+
+extension LockTable {
+  /// Handles a worker's question about a lock or a turn.
+  package mutating func execute(
+    _ ask: HostAsk, of client: LockClient, nowMilliseconds now: Int64,
+    random: inout some RandomNumberGenerator
+  ) {
+    if let turn = ask.turn { return execute(turn, of: client, nowMilliseconds: now) }
+    execute(
+      ask.arguments, of: client, isExecuted: ask.isExecuted, nowMilliseconds: now, random: &random)
+  }
 }

@@ -15,6 +15,14 @@ struct HostCommands: WorkerComponent {
   func handleLock(
     _ client: Client, _ arguments: [[UInt8]], on lockUpstream: Upstream? = nil
   ) -> Disposition {
+    if let delay = delay(of: client, on: lockUpstream) { return delay }
+    client.hasLocks = true
+    context.outbox.append(.lock(beginHostAsk(client, arguments)))
+    return .doneBefore(.settle)
+  }
+
+  /// Returns nil if the client may ask for a lock or a turn now.
+  func delay(of client: Client, on lockUpstream: Upstream? = nil) -> Disposition? {
     let upstream = route(client)
     guard client.order.isSettled else { return .wait(.settle) }
     guard !upstream.mayStillExecute(client) else { return upstream.awaitMaster(client) }
@@ -23,9 +31,19 @@ struct HostCommands: WorkerComponent {
     if (lockUpstream ?? upstream).isFirstMasterAwaited, context.waitsBriefly(client) {
       return .wait(.retry)
     }
-    client.hasLocks = true
-    context.outbox.append(.lock(beginHostAsk(client, arguments)))
-    return .doneBefore(.settle)
+    return nil
+  }
+
+  /// Passes a question of a client's command at this position to the lock queue.
+  func ask(_ question: SessionOpening.Question, of client: Client, _ position: UInt64) {
+    var ask = HostAsk(
+      client: client.id, position: position, peer: client.peer, version: client.version,
+      arguments: [])
+    switch question {
+    case .lock(let arguments): (ask.arguments, client.hasLocks) = (arguments, true)
+    case .turn(let turn): ask.turn = turn
+    }
+    context.outbox.append(.lock(ask))
   }
 
   /// Passes the lock release of a `SESSION.SET` to the lock queue. The reply waits for the release,
@@ -64,12 +82,12 @@ struct HostCommands: WorkerComponent {
     return .doneBefore(.settle)
   }
 
-  /// Registers a command that the host answers. Later commands must wait for it.
-  private func beginHostAsk(_ client: Client, _ arguments: [[UInt8]]) -> HostAsk {
+  /// Registers a command that the host answers. Without a scope, later commands must wait for it.
+  func beginHostAsk(_ client: Client, _ arguments: [[UInt8]], scope: SessionScope? = nil) -> HostAsk {
     let position = client.order.issue()
     context.meter.sent()
     let run = SessionRun(
-      operation: nil, purpose: .asked(isSilent: context.consumeReplyMode(client)))
+      operation: nil, purpose: .asked(isSilent: context.consumeReplyMode(client)), scope: scope)
     run.wait = .host
     run.arguments = arguments
     client.sessionRuns.append(run, at: position)

@@ -7,6 +7,9 @@ struct SessionBacklog {
   /// Cached facts about recently used sessions.
   private(set) var hints = SessionHints()
   var reads: VersionReads? { didSet { reconfigure(sessions) } }
+  var routes = HostRoutes()
+  /// The clients whose `SESSION.LOCK` with the option `GET` has a read in flight.
+  var readingAhead: Set<ClientID> = []
   private(set) var waiters: [(ClientID, UInt64)] = []
   /// Compressed data of clients' next commands, each with its command's number.
   private var packed: [ClientID: (command: UInt64, data: StoredData)] = [:]
@@ -35,7 +38,7 @@ struct SessionBacklog {
   /// The kinds of background work. Lock calls have their own client, so that they never queue
   /// behind work that can take minutes.
   enum OwnWork: Hashable {
-    case locks, ends, keyFormat
+    case locks, turns, ends, keyFormat
     /// Uses the same link as the commands that create the sessions.
     case activations(linkChoice: Int)
     /// Uses the same link as the clients whose reads it runs.
@@ -44,7 +47,7 @@ struct SessionBacklog {
     var origin: Client.Origin {
       switch self {
       case .locks: .daemon
-      case .ends, .readsAhead: .background
+      case .turns, .ends, .readsAhead: .background
       case .activations, .keyFormat: .statistics
       }
     }

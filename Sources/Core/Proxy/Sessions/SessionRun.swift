@@ -15,7 +15,7 @@ final class SessionRun {
     case call(ticket: UInt64)
     /// A client's command that the host answers.
     case asked(isSilent: Bool)
-    /// The session read that runs alongside a client's `SESSION.LOCK` with the option `GET`.
+    /// The session read that belongs to a client's request for a lock or a turn.
     case readAhead(ReadAhead)
     /// One shard's part of a step of another run, in a cluster.
     case part(ClusterPart)
@@ -72,7 +72,9 @@ final class SessionRun {
   @Rare var unsaved: (revocation: PendingRevocation, answer: SessionReply)?
   /// For a lock command, the read that was started with it.
   @Rare var readAhead: ReadAhead?
-  /// The reply to a `SESSION.SET`, while the host releases the lock.
+  /// For a command that opens a session, its progress.
+  @Rare var opening: SessionOpening?
+  /// The reply to a `SESSION.SET` or an opening, while the host releases the lock.
   @Rare var savedReply: SessionReply?
   /// In a cluster: the shards that have answered the command's calls.
   var shards: [Int: ShardUse] = [:]
@@ -123,7 +125,8 @@ final class SessionRun {
   var hasUnsentCall: Bool {
     switch wait {
     case .reply, .confirmation: false
-    case .master, .time, .host: true
+    case .master, .time: true
+    case .host: opening == nil
     }
   }
 }

@@ -16,6 +16,11 @@ extension SessionRunner {
       context.reply(client) { $0.writeError("\(ErrorWord.denied) \(reason)") }
       return .done
     }
+    if kind == .unlock, let end = TurnRequest(unlocking: request, backlog.context) {
+      endTurn(end, of: client)
+      context.reply(client) { $0.writeInteger(1) }
+      return .done
+    }
     return switch kind {
     case .lock: handleLock(client, request, on: startingShard(ofLock: request))
     case .extend, .unlock:
@@ -65,6 +70,7 @@ extension SessionRunner {
     var operation: SessionOperation
     switch SessionOperation.parse(
       .of(kind), request, backlog.context, packed: packed, clientDatabase: Int64(client.database),
+      unixMilliseconds: kind == .set ? context.host.wallClockMicroseconds() / 1000 : 0,
       random: &context.host.random)
     {
     case .operation(let parsed): operation = parsed
@@ -76,6 +82,9 @@ extension SessionRunner {
       let version = client.version
       context.reply(client) { answer.write(into: &$0, version) }
       return .done
+    }
+    if kind == .get, let turn = operation.turnOption, !backlog.routes.onlyReads(turn.route) {
+      return open(client, taking: turn, read: operation, scope)
     }
     // Revocations bypass the admission limits, as a client has only one in flight. That does
     // not limit them if clients keep disconnecting while their commands run.

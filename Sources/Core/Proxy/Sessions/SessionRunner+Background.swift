@@ -72,7 +72,7 @@ extension SessionRunner {
     client.hasOwnDurability = work != .locks
     switch work {
     case .activations(let linkChoice), .readsAhead(let linkChoice): client.linkChoice = linkChoice
-    case .locks, .ends, .keyFormat: break
+    case .locks, .turns, .ends, .keyFormat: break
     }
     backlog.ownClients[work] = client.id
     return client
@@ -80,6 +80,6 @@ extension SessionRunner {
 
   /// Sends a call of the lock queue to Redis.
   func runLockCall(_ call: RedisCall, ticket: UInt64) {
-    begin(ownClient(for: .locks), nil, .call(call), .call(ticket: ticket))
+    begin(ownClient(for: call.isForTurn ? .turns : .locks), nil, .call(call), .call(ticket: ticket))
   }
 }

@@ -14,6 +14,7 @@ extension SessionRunner {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
+      if operation.command.kind == .set { noteSave(operation.outcome(of: answer), of: client) }
       if case .value = answer, let release = operation.lockRelease {
         run.savedReply = answer
         return hostCommands.finish(release, of: client, position, run)
@@ -47,10 +48,10 @@ extension SessionRunner {
         if let oldest { stopRetrying(oldest) }
       }
     case .asked(let isSilent):
-      if case .error(let text) = answer, ErrorWord(of: text) == .noMaster {
+      let reply = run.savedReply ?? reply(toLock: run, answer, client.version)
+      if case .error(let text) = reply, ErrorWord(of: text) == .noMaster {
         route(client).meter.noMaster()
       }
-      let reply = reply(toLock: run, answer, client.version)
       if !isSilent { reply.write(into: &bytes, client.version) }
     case .readAhead(let readAhead): finish(readAhead, run, answer)
     case .part(let part):

@@ -3,26 +3,27 @@ import Failover
 import RESP
 import Sessions
 
-/// The read of a `SESSION.LOCK` with the option `GET`, which runs while the lock is requested.
+/// A read that runs on an internal client while the host is asked for a lock or a turn. Each command
+/// has at most one in flight.
 ///
-/// The read can reach Redis before the lock does. Its result is therefore used only if the lock
-/// found the same version on the same master. Otherwise, the client has to read the session itself.
+/// The read can reach Redis before the lock does. With the option `GET`, its result is therefore
+/// used only if the lock found the same version on the same master.
 final class ReadAhead {
-  /// How old the result may be. The limit is needed because logging a user out everywhere changes
-  /// no session's version, so comparing versions would not reveal it.
-  private static let ageMillisecondsMax: Int64 = 250
-
-  private let beganMilliseconds: Int64
-  private let masterChangeCount: Int
+  let client: ClientID
+  let position: UInt64
+  /// The command that waits for the result. Nil with the option `GET`.
+  fileprivate let opening: SessionRun?
+  private let began: SessionOpening.Moment
   fileprivate var result: (operation: SessionOperation, reply: SessionReply)?
 
-  fileprivate init(masterChangeCount: Int, at now: Int64) {
-    (self.masterChangeCount, beganMilliseconds) = (masterChangeCount, now)
+  init(of client: ClientID, _ position: UInt64, opening: SessionRun?, at now: SessionOpening.Moment)
+  {
+    (self.client, self.position, self.opening, began) = (client, position, opening, now)
   }
 
-  fileprivate func isCurrent(masterChangeCount: Int, at now: Int64) -> Bool {
-    masterChangeCount == self.masterChangeCount
-      && now - beganMilliseconds <= Self.ageMillisecondsMax
+  fileprivate func isCurrent(at now: SessionOpening.Moment) -> Bool {
+    now.masterChangeCount == began.masterChangeCount
+      && now.milliseconds - began.milliseconds <= SessionOpening.readAgeMillisecondsMax
   }
 }
 
@@ -41,32 +42,49 @@ extension SessionRunner {
       let version = client.version
       context.reply(client) { answer.write(into: &$0, version) }
       return .done
+    case .operation(let read) where split.opens:
+      return open(client, locking: split, read: read, on: shard)
     case .operation(let read):
       let disposition = hostCommands.handleLock(client, split.lock, on: shard)
-      if case .doneBefore = disposition, split.mayOverlap {
-        client.sessionRuns[client.order.issued &- 1]?.readAhead = start(read, of: client)
+      // A wait would outdate the read. A refused lock is answered before its read has finished.
+      if case .doneBefore = disposition, split.waitMilliseconds == 0,
+        route(client).view.allowsLocks, mayReadAhead(for: client),
+        backlog.readingAhead.insert(client.id).inserted
+      {
+        let position = client.order.issued &- 1
+        let readAhead = ReadAhead(of: client.id, position, opening: nil, at: moment)
+        client.sessionRuns[position]?.readAhead = readAhead
+        start(read, as: readAhead, of: client)
       }
       return disposition
     }
   }
 
-  private func start(_ read: SessionOperation, of client: Client) -> ReadAhead? {
-    guard route(client).view.allowsLocks, context.budget.admits(0, configuration) else {
-      return nil
-    }
-    let choice = client.linkChoice % configuration.linksPerGroup
-    let reader = ownClient(for: .readsAhead(linkChoice: choice))
-    // These reads outlive clients that disconnect.
-    guard reader.sessionRuns.count < configuration.clientsMax else { return nil }
-    let readAhead = ReadAhead(masterChangeCount: backlog.masterChangeCount, at: now)
+  private func reader(of client: Client) -> Client {
+    ownClient(for: .readsAhead(linkChoice: client.linkChoice % configuration.linksPerGroup))
+  }
+
+  /// These reads outlive clients that disconnect, so they need their own limit.
+  func mayReadAhead(for client: Client) -> Bool {
+    context.budget.admits(0, configuration)
+      && reader(of: client).sessionRuns.count < configuration.clientsMax
+  }
+
+  func start(_ read: SessionOperation, as readAhead: ReadAhead, of client: Client) {
     var operation = read
-    let step = operation.start(nowMilliseconds: now, hints: backlog.hints)
-    begin(reader, operation, step, .readAhead(readAhead))
-    return readAhead
+    let isFenced = route(client).sendVerdict(.background, of: client) != .send
+    let step = operation.start(nowMilliseconds: now, isFenced: isFenced, hints: backlog.hints)
+    begin(reader(of: client), operation, step, .readAhead(readAhead))
   }
 
   func finish(_ readAhead: ReadAhead, _ run: SessionRun, _ reply: SessionReply) {
-    readAhead.result = run.operation.take().map { ($0, reply) }
+    guard let operation = run.operation.take() else { return }
+    guard let opening = readAhead.opening else {
+      backlog.readingAhead.remove(readAhead.client)
+      return readAhead.result = (operation, reply)
+    }
+    learn(from: operation, reply, isApplied: false)
+    readFinished(readAhead, reply, for: opening)
   }
 
   /// Turns the lock table's answer into the client's reply, with the read if that is usable.
@@ -74,8 +92,7 @@ extension SessionRunner {
   {
     let outcome = LockOutcome(answer)
     guard let readAhead = run.readAhead, let (operation, read) = readAhead.result,
-      readAhead.isCurrent(masterChangeCount: backlog.masterChangeCount, at: now),
-      let reply = outcome.reply(including: read, version)
+      readAhead.isCurrent(at: moment), let reply = outcome.reply(including: read, version)
     else { return outcome.reply }
     learn(from: operation, read, isApplied: false)
     return reply

@@ -308,4 +308,7 @@ extension Worker {
   /// Gives this worker the host's record of reads. With it, a write's `VERSION` check detects a
   /// version number that was reused after a failover, whichever worker did the read.
   package func share(_ reads: VersionReads) { sessions.backlog.reads = reads }
+
+  /// Gives this worker the host's table of routes.
+  package func share(_ routes: HostRoutes) { sessions.backlog.routes = routes }
 }

@@ -48,7 +48,7 @@ extension Worker {
   ) {
     context.now = nowMilliseconds
     guard let client = clients[id], let run = client.sessionRuns[position] else { return }
-    sessions.finishRun(client, position, run, answer)
+    sessions.hostAnswered(client, position, run, answer)
     runResumeQueue()
   }
 

@@ -5,6 +5,9 @@ extension SessionContext {
   func get(_ reader: inout ArgumentReader) throws(CommandError) -> any SessionWork {
     let target = target(&reader)
     var options = SessionGet.Options()
+    var route: AppRoute?
+    var wait: Int64? = TurnTable.waitMillisecondsMax
+    var hasWaitOption = false
     while let option = try reader.option() {
       switch option {
       case "IP": options.address = try reader.address()
@@ -15,8 +18,15 @@ extension SessionContext {
       case "SLIDE":
         options.intervalMilliseconds =
           try reader.number(of: option, in: 0...ArgumentReader.secondsMax, unit: "seconds") * 1000
-      default: throw reader.unknown("IP, NOTOUCH, FULL, REASON, SLIDE, ANYIP")
+      case "TURN": (route, options.wantsReason) = (try reader.route(of: option), true)
+      case "WAIT" where !hasWaitOption: (wait, hasWaitOption) = (try reader.wait(), true)
+      case "NOWAIT" where !hasWaitOption: (wait, hasWaitOption) = (nil, true)
+      default: throw reader.unknown("IP, NOTOUCH, FULL, REASON, SLIDE, ANYIP, TURN, WAIT or NOWAIT")
       }
+    }
+    guard route != nil || !hasWaitOption else { throw reader.failure("WAIT and NOWAIT require TURN") }
+    guard route == nil || !options.isFull else {
+      throw reader.failure("TURN and FULL cannot be combined")
     }
     guard options.slides || options.intervalMilliseconds == nil else {
       throw reader.failure("SLIDE and NOTOUCH cannot be combined")
@@ -25,6 +35,7 @@ extension SessionContext {
       throw reader.failure("IP and ANYIP cannot be combined")
     }
     guard let target else { return ImmediateReply(reply: options.missing(.unknown)) }
+    options.turn = route.map { ($0, wait) }
     return SessionGet(target, self, options)
   }
 }
@@ -40,6 +51,7 @@ struct SessionGet: Procedure {
     var intervalMilliseconds: Int64?
     var isFull = false
     var wantsReason = false
+    var turn: (route: AppRoute, waitMilliseconds: Int64?)?
 
     func missing(_ end: EndReason, ageMilliseconds: Int64? = nil) -> SessionReply {
       wantsReason ? end.reply(ageMilliseconds: ageMilliseconds) : .value(.null)
@@ -74,6 +86,9 @@ struct SessionGet: Procedure {
 
   var target: SessionTarget? { followed }
   var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }
+  var turnOption: TurnOption? {
+    options.turn.map { TurnOption(route: $0, target: followed, waitMilliseconds: $1) }
+  }
   private var isSliding: Bool { options.slides && !isFenced }
 
   mutating func expect(_ hints: SessionHints) {
@@ -258,6 +273,6 @@ struct SessionGet: Procedure {
     ]
     if !more.isEmpty { fields += more }
     if isMismatch { fields.append(.init("mismatch", .integer(1))) }
-    return .fields(fields)
+    return options.turn == nil ? .fields(fields) : SessionOpening.reply(.fields(fields), token: nil)
   }
 }

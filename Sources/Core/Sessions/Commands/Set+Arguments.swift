@@ -1,5 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
+import HoldfastJSON
 import RESP
+
+extension SessionSet {
+  /// The options that concern the other requests of the session.
+  struct Parallel: Sendable {
+    var route: AppRoute?
+    /// The turn that a successful write ends.
+    var turn: TurnToken?
+    /// How long a change waits for another request's lock. Nil if it ignores the lock.
+    var waitMilliseconds: Int64?
+    var isDryRun = false
+  }
+}
 
 extension SessionContext {
   func set(
@@ -8,36 +21,66 @@ extension SessionContext {
     let target = target(&reader)
     let data = reader.next()
     if let tooBig = tooBig(data) { throw tooBig }
-    var condition = WriteCondition()
-    var (keepsTTL, unlocks) = (false, false)
+    var (condition, parallel) = (WriteCondition(), SessionSet.Parallel())
+    var (keepsTTL, unlocks, isChecked) = (false, false, false)
     var base: [UInt8]?
+    var saveID: [UInt8]?
+    var exemptNames: Set<ArraySlice<UInt8>> = []
     while let option = try reader.option() {
-      if option == "KEEPTTL" {
-        keepsTTL = true
-      } else if option == "UNLOCK" {
-        unlocks = true
-      } else if option == "MERGE" {
-        base = try reader.value(of: option)
-      } else if try !condition.read(option, &reader) {
-        throw reader.unknown("VERSION, TOKEN, KEEPTTL, MERGE, UNLOCK")
+      if try condition.read(option, &reader) { continue }
+      switch option {
+      case "KEEPTTL": keepsTTL = true
+      case "UNLOCK": unlocks = true
+      case "MERGE": base = try reader.value(of: option)
+      case "CHECK": isChecked = true
+      case "LASTWINS": exemptNames = try names(&reader, option)
+      case "DRYRUN": parallel.isDryRun = true
+      case "NONCE": saveID = try reader.nonce()
+      case "ROUTE": parallel.route = try reader.route(of: option)
+      case "WAIT": parallel.waitMilliseconds = try reader.wait()
+      default:
+        throw reader.unknown(
+          "VERSION, TOKEN, KEEPTTL, MERGE, UNLOCK, CHECK, LASTWINS, DRYRUN, NONCE, ROUTE, WAIT")
       }
     }
     guard base == nil || condition.version != nil else {
       throw reader.failure("MERGE requires VERSION")
     }
-    guard !unlocks || !condition.token.isEmpty else {
+    guard base != nil || !isChecked else { throw reader.failure("CHECK requires MERGE") }
+    guard isChecked || !parallel.isDryRun && exemptNames.isEmpty else {
+      throw reader.failure("DRYRUN and LASTWINS require CHECK")
+    }
+    guard !unlocks || !condition.token.isEmpty || condition.turn != nil else {
       throw reader.failure("UNLOCK requires TOKEN")
     }
+    guard !unlocks || !parallel.isDryRun else {
+      throw reader.failure("DRYRUN and UNLOCK cannot be combined")
+    }
     guard let target else { return ImmediateReply(reply: .noSession) }
+    if unlocks, let turn = condition.turn { (parallel.turn, unlocks) = (turn, false) }
     let stored = reader.stored(data, of: target.stored, configuration)
     let nonce =
-      unlocks
-      ? SessionSet.nonce(releasing: condition.token, of: target.id, data: data)
-      : SessionSet.nonce(&random)
+      saveID.map { SessionSet.nonce(from: $0, of: target.id, data: []) }
+      ?? (unlocks
+        ? SessionSet.nonce(from: condition.token, of: target.id, data: data)
+        : SessionSet.nonce(&random))
+    let time = CurrentTime(unixSeconds: Double(reader.unixMilliseconds) / 1000)
+    let check = isChecked ? SaveCheck(time: time, exemptNames: exemptNames) : nil
     return SessionSet(
       target, self, nonce: nonce, stored,
       version: condition.requiredVersion(of: target, self), token: condition.token,
       unlocks: unlocks, slides: !keepsTTL,
-      merge: base.map { SessionMerge(base: $0, data: data, stored: stored) })
+      merge: base.map { SessionMerge(base: $0, data: data, stored: stored, check: check) },
+      parallel: parallel)
+  }
+
+  private func names(
+    _ reader: inout ArgumentReader, _ option: String
+  ) throws(CommandError) -> Set<ArraySlice<UInt8>> {
+    let json = try reader.value(of: option)
+    guard json.count <= 1 << 16, JSONScanner.value(json, .init())?.first == UInt8(ascii: "[") else {
+      throw reader.failure("\(option) must be a JSON array of at most 64 KiB")
+    }
+    return Set(JSONScanner.tokens(json).compactMap { JSONScanner.string(Array($0), .init()) })
   }
 }

@@ -16,6 +16,7 @@ extension SessionSet {
   }
 
   mutating func begin() -> SessionStep {
+    guard !parallel.isDryRun else { return readForMerge() }
     guard baseVersion == nil else { return checkVersion() }
     let call = RedisCall.command("HGET", [keys.session(followed.stored), bytes("version")])
     // Zero is a safe lower bound: it only makes a retry more likely to be uncertain.
@@ -51,7 +52,7 @@ extension SessionSet {
       required?.argument ?? [], token, flag(!slides), context.slidingPercent,
       mayHaveWritten ? bytes(baseVersion ?? 0) : [],
     ]
-    let script = unlockedID == nil ? SessionScript.set : SessionScript.setAndUnlock
+    let script = unlocked?.token != token ? SessionScript.set : SessionScript.setAndUnlock
     return runWithEpochs {
       RedisCall(script, names, $0.arguments + arguments)
     } then: {
@@ -65,11 +66,11 @@ extension SessionSet {
       learn(answer)
       hasRepeatedResult = answer.integer(3) == nil
       return reply(.value(answer[0]), after: activating(followed.stored, after: answer))
-    case .none: return .reply(.noSession)
+    case .none: return missing(answer)
     case .moved:
       // The tombstone's history has ruled out an earlier write, and it has no version.
       (mayHaveWritten, writtenVersion, baseVersion) = (false, nil, version)
-      guard followed.follow(answer) else { return followed.limitError ?? .reply(.noSession) }
+      guard followed.follow(answer) else { return followed.limitError ?? missing(answer) }
       required?.addRead(of: followed.stored)
       return begin()
     case .more: return .reply(writtenVersion.map { .value(.integer($0)) } ?? .writeUncertain)
@@ -79,8 +80,34 @@ extension SessionSet {
       (mayHaveWritten, writtenVersion) = (false, nil)
       guard let backoff = merge.backoffMilliseconds(nonce: nonce) else { return readForMerge() }
       return pause(milliseconds: backoff) { $0.readForMerge() }
-    case .lockLost: return .reply(.lockLost)
+    case .lockLost where token == SessionScript.unlocked: return awaitRelease()
+    case .lockLost:
+      guard merge?.check != nil else { return .reply(.lockLost) }
+      (mayHaveWritten, writtenVersion, token) = (false, nil, tokenWithoutLock)
+      merge?.check?.hasLostLock = true
+      return readForMerge()
     case .mismatch, .limit, .taken, .epoch, .wait: return .unexpected
+    }
+  }
+
+  /// A change to a revoked session no longer matters, but one to a session with a new id is lost.
+  private func missing(_ answer: ScriptAnswer) -> SessionStep {
+    let isReplaced = answer.word == .moved || answer[0].text == EndReason.regenerated.rawValue
+    let isChecked = merge?.check != nil || merge == nil && parallel.route != nil
+    return .reply(isReplaced && isChecked && isChange ? .idReplaced : .noSession)
+  }
+
+  private static let lockPollMilliseconds: Int64 = 10
+
+  /// Polls the lock instead of repeating the write, whose data may be large.
+  private mutating func awaitRelease() -> SessionStep {
+    let end = lockWaitEndMilliseconds ?? flow.nowMilliseconds + (parallel.waitMilliseconds ?? 0)
+    (lockWaitEndMilliseconds, mayHaveWritten, writtenVersion) = (end, false, nil)
+    guard flow.nowMilliseconds < end else { return .reply(.stillLocked) }
+    return pause(milliseconds: Self.lockPollMilliseconds) { work in
+      work.send([.command("GET", [work.keys.lock(work.followed.stored)])]) { work, replies in
+        LockScript.isHeld(replies[0].bulk) ? work.awaitRelease() : work.begin()
+      }
     }
   }
 
@@ -88,13 +115,16 @@ extension SessionSet {
 
   private mutating func writeMerged(into answer: ScriptAnswer) -> SessionStep {
     if answer.word == .moved {
-      return followed.follow(answer) ? readForMerge() : followed.limitError ?? .reply(.noSession)
+      return followed.follow(answer) ? readForMerge() : followed.limitError ?? missing(answer)
     }
-    guard answer.word == .ok, let current = answer.integer(0) else { return .reply(.noSession) }
+    guard answer.word == .ok, let current = answer.integer(0) else { return missing(answer) }
     let found = StoredData(
       bytes: answer.bytes(1) ?? [], expandedBytes: answer.integer(2).map { Int($0) })
     let (session, context) = (followed.stored, context)
-    switch merge?.apply(to: found, of: session, context) {
+    let holdsLock = !token.isEmpty && token != SessionScript.unlocked
+    switch merge?.apply(to: found, of: session, holdsLock: holdsLock, context) {
+    case .write where parallel.isDryRun: return .reply(.value(.integer(current)))
+    case .overlap(let name): return .reply(.overlap(quotedName: name))
     case .write(let merged):
       (data, digest, baseVersion) = (merged, merged.digest, current)
       required = RequiredVersion(current, data: found, context, at: flow.nowMilliseconds)

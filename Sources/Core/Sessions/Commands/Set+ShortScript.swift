@@ -16,7 +16,7 @@ extension SessionSet {
       arguments.append(token)
     }
     if let size = data.expandedBytes { arguments.append(bytes(size)) }
-    let script = unlockedID == nil ? SessionScript.write : SessionScript.writeAndUnlock
+    let script = unlocked?.token != token ? SessionScript.write : SessionScript.writeAndUnlock
     return RedisCall(script, names, arguments)
   }
 

@@ -19,7 +19,7 @@ struct SessionSet: Procedure {
 
   /// A client's retry gets the same nonce, and so the first attempt's result instead of `LOCKLOST`.
   /// The id is a secret, which keeps the nonce from revealing anything about encrypted data.
-  static func nonce(releasing token: [UInt8], of id: SessionID, data: [UInt8]) -> [UInt8] {
+  static func nonce(from token: [UInt8], of id: SessionID, data: [UInt8]) -> [UInt8] {
     var hash = SHA256()
     hash.update(data: id.text + token)
     hash.update(data: data)
@@ -44,10 +44,13 @@ struct SessionSet: Procedure {
   /// Cached, because computing it reads all of the data.
   var digest: UInt64
   var required: RequiredVersion?
-  /// The token of the lock that must be held, or empty.
-  let token: [UInt8]
-  /// With the option `UNLOCK`, the id under which the client holds the lock.
-  let unlockedID: SessionID?
+  /// The token of the lock that must be held, ``SessionScript/unlocked``, or empty.
+  var token: [UInt8]
+  let parallel: Parallel
+  /// When the wait for another request's lock ends. Nil until it has begun.
+  var lockWaitEndMilliseconds: Int64?
+  /// With the option `UNLOCK`, the client's lock and the id under which it holds that.
+  let unlocked: (id: SessionID, token: [UInt8])?
   /// The script has answered a retry, and so says nothing about the lock.
   var hasRepeatedResult = false
   let slides: Bool
@@ -70,7 +73,7 @@ struct SessionSet: Procedure {
   init(
     _ target: SessionTarget, _ context: SessionContext, nonce: [UInt8], _ data: StoredData,
     version: RequiredVersion?, token: [UInt8], unlocks: Bool, slides: Bool,
-    merge: SessionMerge? = nil
+    merge: SessionMerge? = nil, parallel: Parallel = Parallel()
   ) {
     followed = target
     flow = Flow(context, canRestart: false)
@@ -79,9 +82,28 @@ struct SessionSet: Procedure {
     digest = data.digest
     required = version
     self.token = token
-    unlockedID = unlocks ? target.id : nil
+    unlocked = unlocks ? (target.id, token) : nil
     self.slides = slides
     self.merge = merge
+    self.parallel = parallel
+    if token.isEmpty { self.token = tokenWithoutLock }
+  }
+
+  /// Data that is not merged cannot be examined, so a client names its route only with a change.
+  var isChange: Bool { merge?.isChange ?? (parallel.route != nil) }
+
+  /// A lock's holder overwrites concurrent changes, so a change must not be written meanwhile.
+  var tokenWithoutLock: [UInt8] {
+    parallel.waitMilliseconds != nil && merge?.isChange != false ? SessionScript.unlocked : []
+  }
+
+  func outcome(of reply: SessionReply) -> SaveOutcome {
+    var end: TurnRequest?
+    if let turn = parallel.turn, case .value(let version) = reply {
+      let saved = isChange ? version.integerValue : nil
+      end = TurnRequest(ending: turn, of: followed, savedVersion: saved, keys)
+    }
+    return SaveOutcome(writingRoute: isChange ? parallel.route : nil, turnEnd: end)
   }
 
   var version: Int64? { required?.number }
@@ -91,8 +113,8 @@ struct SessionSet: Procedure {
   /// The lock table must repeat the release unless the script is known to have freed the lock that
   /// the client named.
   var lockRelease: LockRelease? {
-    guard let unlockedID else { return nil }
-    let unlock = [bytes(SessionCommand.of(.unlock).name), unlockedID.text, token]
+    guard let unlocked else { return nil }
+    let unlock = [bytes(SessionCommand.of(.unlock).name), unlocked.id.text, unlocked.token]
     return LockRelease(
       arguments: SessionRequest.wrap(unlock, in: followed.namespace),
       isExecuted: followed.hops == 0 && !hasRepeatedResult)
@@ -111,7 +133,7 @@ struct SessionSet: Procedure {
     beganMilliseconds = now
     baseVersion = version ?? known?.content?.version
     checkedChangeCount = context.reads?.changeCount
-    if required?.mayBeDiscarded(at: now) == true { return runScript(now) }
+    if parallel.isDryRun || required?.mayBeDiscarded(at: now) == true { return runScript(now) }
     guard context.pendingEpochs.isEmpty else { return runScript(now) }
     let global = flow.epochs.global
     guard followed.hops == 0, let known, let content = known.content

@@ -8,6 +8,8 @@ struct WriteCondition {
   private(set) var version: Int64?
   /// The token of the lock that must be held, or empty.
   private(set) var token: [UInt8] = []
+  /// A turn's token is no precondition, because a turn is only a hint.
+  private(set) var turn: TurnToken?
 
   var isEmpty: Bool { version == nil && token.isEmpty }
 
@@ -27,6 +29,7 @@ struct WriteCondition {
       guard (1...256).contains(token.count) else {
         throw reader.failure("TOKEN must be a token returned by SESSION.LOCK")
       }
+      if let parsed = TurnToken(token) { (turn, token) = (parsed, []) }
     default: return false
     }
     return true

@@ -14,6 +14,18 @@ extension SessionReply {
         + "\(JSONMembers.countMax) top-level members; read the session and try again")
   }
 
+  static func overlap(quotedName: ArraySlice<UInt8>) -> SessionReply {
+    let name = String(decoding: quotedName.dropFirst().dropLast().prefix(64), as: UTF8.self)
+    return busy("another request has also changed the key \"\(name)\"")
+  }
+
+  static let stillLocked = busy("the lock is held by another request")
+  static let idReplaced = busy("another request has given the session a new ID")
+
+  private static func busy(_ cause: String) -> SessionReply {
+    .error("\(ErrorWord.lockBusy) \(cause); nothing was written")
+  }
+
   static let lockLost = SessionReply.error(
     "\(ErrorWord.lockLost) the lock is no longer held; nothing was written")
 

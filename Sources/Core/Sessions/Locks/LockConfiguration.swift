@@ -13,8 +13,8 @@ package struct LockConfiguration: Sendable, Equatable {
   /// Maximum pause between attempts to get a lock that another host holds. It is five times as long
   /// after several seconds.
   package var backoffMilliseconds: Int64 = 20
-  /// Maximum consecutive handovers between this host's clients while another host is waiting.
-  package var handOversMax = 4
+  /// Maximum consecutive grants to this host's clients while another host is waiting.
+  package var grantsInRowMax = 4
   /// Maximum waiters for one lock.
   package var waitersPerLockMax = 1000
   /// Maximum waiters on this host.

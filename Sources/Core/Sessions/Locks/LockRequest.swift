@@ -10,6 +10,8 @@ enum LockRequest: Equatable {
     var isConnectionScope = false
     /// How long the daemon keeps extending the lock.
     var renewalMilliseconds: Int64 = 0
+    /// The random part of the token, if the client has chosen it.
+    var nonce: [UInt8]?
   }
 
   case acquire(Acquire)
@@ -84,7 +86,8 @@ enum LockRequest: Equatable {
       case "RENEW":
         acquire.renewalMilliseconds = try reader.number(
           of: option, in: 0...3_600_000, unit: "milliseconds")
-      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW, GET")
+      case "NONCE": acquire.nonce = try reader.nonce()
+      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW, NONCE, GET, OPEN")
       }
     }
     return acquire

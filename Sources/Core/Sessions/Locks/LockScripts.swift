@@ -27,6 +27,11 @@ enum LockScript {
   /// Covers the delay until the redirect's target is acquired.
   private static let marginMilliseconds = 20_000
 
+  /// Whether a lock's value is a holder's token.
+  static func isHeld(_ value: [UInt8]?) -> Bool {
+    value.map { !$0.starts(with: "freed:".utf8) && !$0.starts(with: "moved".utf8) } ?? false
+  }
+
   /// Releases a lock that is known to be held. Both parameters are Lua expressions.
   static func freeing(_ key: String, token: String) -> String {
     "\(Fragment.allowingSet(key)) call('SET', \(key), 'freed:' .. \(token), 'PX', 20000)"
@@ -40,8 +45,8 @@ enum LockScript {
   /// if it also yields to other hosts; whether it came through an expired id.
   ///
   /// Returns a status and whether it released a lock. `OK` adds the token, number and TTL, and for
-  /// a new grant the session's version. `NONE` adds the holder's TTL, and 1 if it yielded. `MOVED`
-  /// means that the id has expired.
+  /// a new grant the session's version. `NONE` adds the holder's TTL, 1 if it yielded, and the
+  /// holder's token. `MOVED` means that the id has expired.
   static let change = Script(
     "lock",
     """
@@ -68,7 +73,7 @@ enum LockScript {
       if isLate == '1' then return {'MOVED', freed} end
       if held then
         if waits ~= '' then redis.pcall('SET', wanted, '', 'PX', 500) end
-        return {'NONE', freed, call('PTTL', key)}
+        return {'NONE', freed, call('PTTL', key), 0, held}
       end
       if waits == 'yield' and call('DEL', wanted) == 1 then return {'NONE', freed, 0, 1} end
       local time, found = call('TIME'), redis.pcall('HMGET', session, 'version', 'fence', 'frozen')

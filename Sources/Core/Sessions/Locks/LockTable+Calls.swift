@@ -8,6 +8,7 @@ extension LockTable {
     _ ticket: UInt64, _ reply: RESPValue, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {
+    if turns.answered(ticket, reply, now) { return }
     if let release = unconfirmedReleases.removeValue(forKey: ticket) {
       return finish(release, reply, now, &random)
     }
@@ -24,7 +25,7 @@ extension LockTable {
     let held = entry.holder?.token
     if let reply = answer {
       if name.database != nil { actions.append(.freed(name)) }
-      applyReply(&entry, attempt, reply, now, &random)
+      applyReply(&entry, name, attempt, reply, now, &random)
     } else {
       fail(&entry, attempt, reply, now, &random)
     }
@@ -32,11 +33,11 @@ extension LockTable {
     advance(name, now, &random)
     switch attempt.task {
     // If Redis was unreachable, the holder keeps the lock.
-    case .release(let client?, let token, _, _):
-      if answer != nil, held != token { _ = removeHolder(token, of: client, now, &random) }
-    case .extend(let client?, let token, let milliseconds):
+    case .release(_?, let token, _, _):
+      if answer != nil, held != token { _ = removeHolder(token, now, &random) }
+    case .extend(_?, let token, let milliseconds):
       guard answer?.integer(0) == 1, entries[name]?.holder?.token != token,
-        var holder = removeHolder(token, of: client, now, &random)
+        var holder = removeHolder(token, now, &random)
       else { break }
       holder.expiryMilliseconds = attempt.beganMilliseconds + milliseconds
       record(holder, of: name)
@@ -63,24 +64,19 @@ extension LockTable {
   /// Removes a holder that is recorded under a session's old id, after its lock was released or
   /// extended through the new id.
   mutating func removeHolder(
-    _ token: [UInt8], of client: LockClient, _ now: Int64,
-    _ random: inout some RandomNumberGenerator
+    _ token: [UInt8], _ now: Int64, _ random: inout some RandomNumberGenerator
   ) -> Holder? {
-    let owner = client.process.map { LockOwner.process($0) } ?? .connection(client.connection)
-    for name in names(of: owner) {
-      guard var entry = entries[name], let holder = entry.holder, holder.token == token else {
-        continue
-      }
-      forgetHolder(&entry)
-      entries[name] = entry
-      advance(name, now, &random)
-      return holder
-    }
-    return nil
+    guard let name = namesByToken[token], name.database == nil, var entry = entries[name],
+      let holder = entry.holder
+    else { return nil }
+    forgetHolder(&entry)
+    entries[name] = entry
+    advance(name, now, &random)
+    return holder
   }
 
   private mutating func applyReply(
-    _ entry: inout Entry, _ attempt: Attempt, _ reply: ScriptAnswer, _ now: Int64,
+    _ entry: inout Entry, _ name: LockName, _ attempt: Attempt, _ reply: ScriptAnswer, _ now: Int64,
     _ random: inout some RandomNumberGenerator
   ) {
     let count = reply.integer(0) ?? 0
@@ -99,11 +95,12 @@ extension LockTable {
     guard let waiter = attempt.waiter else { return }
     let isGone = attempt.isWaiterGone
     if reply.word == .ok, let token = reply.bytes(1), let number = reply.integer(2) {
-      entry.handOvers = attempt.task == nil ? 0 : entry.handOvers + 1
+      if grantsInRow.count >= Self.countedLocksMax { grantsInRow.removeAll(keepingCapacity: true) }
+      grantsInRow[name, default: 0] += 1
       let ttl = reply.integer(3) ?? waiter.ttlMilliseconds
       grant(
-        &entry, isGone ? nil : waiter, token, number,
-        sessionVersion: attempt.hops == 0 && !waiter.wantsToWait ? reply.integer(4) : nil,
+        &entry, name, isGone ? nil : waiter, token, number, isHandOver: attempt.task != nil,
+        sessionVersion: attempt.hops == 0 ? reply.integer(4) : nil,
         from: attempt.beganMilliseconds, until: attempt.beganMilliseconds + ttl, now)
     } else if reply.word == .moved {
       if !isGone { answer(waiter.client, EndReason.regenerated.reply) }
@@ -111,7 +108,11 @@ extension LockTable {
       // A lock that an application set may have no TTL.
       let held = reply.integer(1).flatMap { $0 < 0 ? nil : $0 }
       backOff(&entry, isGone ? nil : waiter, held, now, &random)
-      entry.handOvers = 0
+      if entry.holder == nil { grantsInRow[name] = nil }
+      // A daemon that was killed may have granted the lock to a client that is now retrying.
+      if let index = entry.waiters.firstIndex(where: { $0.owns(reply.bytes(3)) }) {
+        entry.waiters.insert(entry.waiters.remove(at: index), at: 0)
+      }
       // It yielded, and a waiter on another host retries within this time.
       if reply.integer(2) == 1 {
         entry.pauseMilliseconds = now + configuration.backoffMilliseconds + 5
@@ -120,10 +121,12 @@ extension LockTable {
   }
 
   private static let lateMilliseconds: Int64 = 1000
+  private static let trustMilliseconds: Int64 = 1000
+  private static let countedLocksMax = 10_000
 
   private mutating func grant(
-    _ entry: inout Entry, _ waiter: Waiter?, _ token: [UInt8], _ number: Int64,
-    sessionVersion: Int64?, from began: Int64, until expiry: Int64, _ now: Int64
+    _ entry: inout Entry, _ name: LockName, _ waiter: Waiter?, _ token: [UInt8], _ number: Int64,
+    isHandOver: Bool, sessionVersion: Int64?, from began: Int64, until expiry: Int64, _ now: Int64
   ) {
     fenceFloor = max(fenceFloor, number + 1)
     entry.failures = 0
@@ -139,12 +142,14 @@ extension LockTable {
       return
     }
     statistics.granted += 1
-    if entry.handOvers > 0 { statistics.handedOver += 1 }
+    if isHandOver { statistics.handedOver += 1 }
     statistics.waits.add(now - waiter.beganMilliseconds)
     forgetHolder(&entry)
     heldCounts[waiter.owner, default: 0] += 1
+    namesByToken[token] = name
     entry.holder = Holder(
       token: token, owner: waiter.owner, client: waiter.client, expiryMilliseconds: expiry,
+      trustedUntilMilliseconds: now + Self.trustMilliseconds,
       renewal: Renewal(
         ttlMilliseconds: waiter.ttlMilliseconds,
         untilMilliseconds: now + waiter.renewalMilliseconds, after: now))

@@ -47,6 +47,11 @@ extension LockTable {
     }
   }
 
+  /// Takes or ends a turn: see ``TurnTable``.
+  package mutating func execute(_ turn: TurnRequest, of client: LockClient, nowMilliseconds: Int64) {
+    turns.execute(turn, of: client, nowMilliseconds)
+  }
+
   private static let listing = "HOLDFAST.LOCKS"
 
   /// The reply to `HOLDFAST.LOCKS`, which reveals no session id.
@@ -69,7 +74,10 @@ extension LockTable {
   ) {
     let owner = owner(of: client, isConnectionScope: wanted.isConnectionScope)
     var entry = entries[wanted.name] ?? Entry()
-    if let holder = entry.holder, holder.expiryMilliseconds <= now {
+    let ownPrefix = wanted.nonce.map { $0 + [UInt8(ascii: ":")] }
+    // A retry finds the lock of its first attempt, and gets it from Redis again.
+    let isRetry = ownPrefix.map { entry.holder?.token.starts(with: $0) == true } ?? false
+    if let holder = entry.holder, holder.expiryMilliseconds <= now || isRetry {
       forgetHolder(&entry)
       store(entry, of: wanted.name)
       entry = entries[wanted.name] ?? Entry()
@@ -93,19 +101,21 @@ extension LockTable {
           "\(ErrorWord.lockBusy) this connection already holds the lock for another \(left) ms; "
             + "release it before locking again"))
     }
-    let waiter = Waiter(
-      client: client, owner: owner, secret: Hexadecimal.random(bytes: 16, &random),
+    var waiter = Waiter(
+      client: client, owner: owner, secret: wanted.nonce ?? Hexadecimal.random(bytes: 16, &random),
       ttlMilliseconds: wanted.ttlMilliseconds, beganMilliseconds: now,
       deadlineMilliseconds: now + wanted.waitMilliseconds,
       isImmediate: wanted.waitMilliseconds == 0 || isStopping,
       wantsToWait: wanted.waitMilliseconds > 0, attemptsLeft: max(1, wanted.retries),
       renewalMilliseconds: wanted.renewalMilliseconds)
+    if entry.mayRelease(tokenOf: waiter) { waiter.secret = Hexadecimal.random(bytes: 16, &random) }
     entry.isShardDown = isShardDown(wanted.name.key)
-    if waiter.isImmediate, !mayGrant(entry) || isHeld(entry, now) {
+    entry.distrustHolderIfDue(now)
+    if waiter.isImmediate, !mayGrant(entry) || isHeld(entry, now) && !isRetry {
       return refuse(waiter, entry, now)
     }
     addToIndex(&entry, wanted.name, to: client)
-    entry.waiters.append(waiter)
+    entry.waiters.insert(waiter, at: isRetry ? 0 : entry.waiters.count)
     waiterCount += 1
     // A request without `WAIT` is not delayed by the backoff of other waiters.
     if waiter.isImmediate { entry.pauseMilliseconds = .min }

@@ -7,16 +7,17 @@ extension LockTable {
     let owner: LockOwner
     let client: LockClient
     var expiryMilliseconds: Int64
-    /// This table did not grant the lock, so it may have changed hands unnoticed. Redis is asked as
-    /// if another host held it.
+    /// The lock may have changed hands unnoticed, because this table did not grant it or did so a
+    /// while ago. Redis is asked as if another host held it.
     var isExternal = false
+    /// When ``isExternal`` begins to apply. The token may have been released through another host.
+    var trustedUntilMilliseconds = Int64.max
     var renewal: Renewal?
 
-    /// Whether the lock ends when this owner is gone. A lock that is being renewed also ends with
-    /// its process, because a child process can keep the connection open.
+    /// Whether the lock ends when this owner is gone. A connection's lock also ends with its
+    /// process, because a child process can keep the connection open.
     func ends(with departed: LockOwner) -> Bool {
-      departed == owner
-        || renewal != nil && !client.isInherited && departed == client.process.map { .process($0) }
+      departed == owner || !client.isInherited && departed == client.process.map { .process($0) }
     }
   }
 
@@ -52,6 +53,8 @@ extension LockTable {
     var attemptsLeft: Int64
     var renewalMilliseconds: Int64 = 0
     var hasHadExtraAttempt = false
+
+    func owns(_ token: [UInt8]?) -> Bool { token?.starts(with: secret + [UInt8(ascii: ":")]) ?? false }
   }
 
   /// An operation that runs before any waiter's attempt.
@@ -108,8 +111,6 @@ extension LockTable {
     /// The end of the backoff after another host held the lock or a call failed.
     var pauseMilliseconds: Int64 = .min
     var failures = 0
-    /// Consecutive handovers between this host's clients.
-    var handOvers = 0
     /// When another host's hold on the lock expires, if known.
     var foreignMilliseconds: Int64?
     /// The owners and the deadline under which ``LockIndex`` has this lock.
@@ -119,6 +120,9 @@ extension LockTable {
     /// The next deadline, if any.
     var dueMilliseconds: Int64? {
       var due = min(holder?.expiryMilliseconds ?? .max, holder?.renewal?.dueMilliseconds ?? .max)
+      if let holder, !holder.isExternal, !waiters.isEmpty {
+        due = min(due, holder.trustedUntilMilliseconds)
+      }
       for waiter in waiters where !waiter.isImmediate {
         due = min(due, waiter.deadlineMilliseconds)
       }
@@ -158,6 +162,19 @@ extension LockTable {
       tasks.append(.extend(nil, token: token, milliseconds: ttl))
     }
 
-    var isIdle: Bool { holder == nil && waiters.isEmpty && tasks.isEmpty && attempt == nil }
+    mutating func distrustHolderIfDue(_ now: Int64) {
+      if holder?.trustedUntilMilliseconds ?? .max <= now { holder?.isExternal = true }
+    }
+
+    /// Whether a call may still release a token with this secret.
+    func mayRelease(tokenOf waiter: Waiter) -> Bool {
+      attempt?.waiter?.secret == waiter.secret
+        || (tasks + [attempt?.task].compactMap { $0 }).contains {
+          if case .release(_, let token, _, _) = $0 { waiter.owns(token) } else { false }
+        }
+    }
+
+    var isActive: Bool { !waiters.isEmpty || !tasks.isEmpty || attempt != nil }
+    var isIdle: Bool { holder == nil && !isActive }
   }
 }

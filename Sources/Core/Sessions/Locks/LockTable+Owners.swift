@@ -114,7 +114,7 @@ extension LockTable {
     forgetHolder(&entry)
     addToIndex(&entry, name, to: holder.client)
     heldCounts[holder.owner, default: 0] += 1
-    entry.holder = holder
+    (entry.holder, namesByToken[holder.token]) = (holder, name)
     store(entry, of: name)
   }
 

@@ -44,11 +44,11 @@ extension LockTable {
   ) {
     answer(client, .value(.integer(1)))
     guard var entry = entries[name], entry.holder?.token == token else {
-      _ = removeHolder(token, of: client, now, &random)
+      _ = removeHolder(token, now, &random)
       return
     }
     forgetHolder(&entry)
-    // The next grant still counts as a handover, so that other hosts get their turn.
+    // The next grant still counts as a handover, and needs no backoff.
     if !entry.waiters.isEmpty {
       entry.tasks.append(.release(nil, token: token, untilMilliseconds: now))
     }

@@ -11,6 +11,13 @@ package struct LockTable: Sendable {
   private(set) var sessions: SessionConfiguration
   private(set) var keys: SessionKeys
   var entries: [LockName: Entry] = [:]
+  /// The locks that have waiters, tasks or a call in flight. Only they depend on the master.
+  private var active: Set<LockName> = []
+  /// The locks that this host holds, by token. A regenerated session's lock has two names.
+  var namesByToken: [[UInt8]: LockName] = [:]
+  /// How many grants of each lock this host has had in a row. An idle lock has no entry to count in.
+  var grantsInRow: [LockName: Int] = [:]
+  var turns = TurnTable()
   private var index = LockIndex()
   var tickets: [UInt64: LockName] = [:]
   var ticketCount: UInt64 = 0
@@ -48,8 +55,8 @@ package struct LockTable: Sendable {
 
   /// Removes and returns the pending actions, in order.
   package mutating func takeActions() -> [LockAction] {
-    defer { actions = [] }
-    return actions
+    defer { (actions, turns.actions) = ([], []) }
+    return actions + turns.actions
   }
 
   /// Reports whether the master is verified. While it is not, waiters stay queued and no lock is
@@ -59,7 +66,8 @@ package struct LockTable: Sendable {
   ) {
     guard isVerified != self.isVerified else { return }
     self.isVerified = isVerified
-    for name in entries.keys.sorted() {
+    turns.availabilityChanged({ _ in isVerified }, now)
+    for name in active.sorted() {
       if isVerified { entries[name]?.pauseMilliseconds = .min }
       advance(name, now, &random)
     }
@@ -71,7 +79,8 @@ package struct LockTable: Sendable {
     random: inout some RandomNumberGenerator
   ) {
     (isVerified, isShardDown) = (true, isDown)
-    for name in entries.keys.sorted() where entries[name]?.isShardDown != isDown(name.key) {
+    turns.availabilityChanged({ !isDown($0.key) }, now)
+    for name in active.sorted() where entries[name]?.isShardDown != isDown(name.key) {
       entries[name]?.pauseMilliseconds = .min
       advance(name, now, &random)
     }
@@ -86,7 +95,8 @@ package struct LockTable: Sendable {
     nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
     isStopping = true
-    for name in entries.keys.sorted() {
+    turns.stop(now)
+    for name in active.sorted() {
       guard var entry = entries[name] else { continue }
       // A request without `WAIT` is about to get Redis' reply.
       if let waiter = entry.attempt?.waiter, entry.attempt?.isWaiterGone == false,
@@ -107,12 +117,14 @@ package struct LockTable: Sendable {
   package mutating func expire(
     nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
+    turns.expire(now)
     for name in takeDue(now) {
       guard var entry = entries[name] else { continue }
       if let holder = entry.holder, holder.expiryMilliseconds <= now {
         forgetHolder(&entry)
       }
       entry.renewIfDue(now)
+      entry.distrustHolderIfDue(now)
       if mayGrant(entry) { entry.keepExpiredWaitersUntilAnswered(now) }
       if let waiter = entry.attempt?.waiter, entry.attempt?.isWaiterGone == false,
         !waiter.isImmediate, waiter.deadlineMilliseconds <= now
@@ -143,10 +155,13 @@ package struct LockTable: Sendable {
   }
 
   /// When to call ``expire(nowMilliseconds:random:)`` next. Nil if there is no deadline.
-  package var nextDeadlineMilliseconds: Int64? { index.first?.milliseconds }
+  package var nextDeadlineMilliseconds: Int64? {
+    [index.first?.milliseconds, turns.nextDeadlineMilliseconds].compactMap { $0 }.min()
+  }
 
   /// Stores an entry, or removes it if it is idle.
   mutating func store(_ entry: Entry, of name: LockName) {
+    if entry.isActive { active.insert(name) } else { active.remove(name) }
     if entry.isIdle {
       entries[name] = nil
       for owner in entry.owners { index.remove(name, of: owner) }
@@ -239,7 +254,7 @@ package struct LockTable: Sendable {
       entry.waiters.removeFirst()
       waiterCount -= 1
     }
-    let isYielding = task != nil && entry.handOvers >= configuration.handOversMax
+    let isYielding = grantsInRow[name, default: 0] >= configuration.grantsInRowMax
     let attempt = Attempt(
       beganMilliseconds: now, task: task, waiter: waiter, isYielding: isYielding)
     entry.attempt = send(attempt, of: name, to: name.key, heldBy: entry.holder)
@@ -334,8 +349,9 @@ package struct LockTable: Sendable {
   }
 
   mutating func forgetHolder(_ entry: inout Entry) {
-    guard let owner = entry.holder?.owner else { return }
-    entry.holder = nil
+    guard let holder = entry.holder.take() else { return }
+    let owner = holder.owner
+    namesByToken[holder.token] = nil
     heldCounts[owner, default: 1] -= 1
     if heldCounts[owner] == 0 { heldCounts[owner] = nil }
   }

@@ -57,6 +57,14 @@ enum SessionScript {
 
   static let anyAddress = "*"
 
+  /// In place of a write's token, this requires that nobody holds the lock.
+  static let unlocked = bytes("-")
+
+  /// A Lua condition: the lock's value `held` does not allow a write with this token.
+  private static func forbids(_ token: String) -> String {
+    "held ~= \(token) and (\(token) ~= '-' or held and held:sub(1, 6) ~= 'freed:')"
+  }
+
   /// Checks the binding, and then reads and slides a session. `ARGV`: the address in hex, whether
   /// the expiry may slide, the sliding percentage, the address as text, and the extent: `ttl`,
   /// `data` or `full`. An optional last argument is the interval of `SLIDE` in ms. The address
@@ -152,7 +160,8 @@ enum SessionScript {
     """
     local call, ARGV, key, lock = redis.call, ARGV, KEYS[1], KEYS[2]
     local found, size = call('HGET', key, 'version'), ARGV[lock and 7 or 6]
-    if lock and call('GET', lock) ~= ARGV[6] then return 0 end
+    local held = lock and call('GET', lock)
+    if lock and \(forbids("ARGV[6]")) then return 0 end
     local field, entry, data, result = ARGV[2], ARGV[3], ARGV[4], 1
     local text, wasCompressed
     if found == ARGV[1] then
@@ -217,7 +226,8 @@ enum SessionScript {
       if refusal then return refusal end
 
       """ + Fragment.thawed + """
-        if token ~= '' and call('GET', KEYS[2]) ~= token then return {'LOCKLOST'} end
+        local held = token ~= '' and call('GET', KEYS[2])
+        if token ~= '' and \(forbids("token")) then return {'LOCKLOST'} end
         local version = tonumber(s.version)
         \(Fragment.requireVersion)
         local was = call('HMGET', key, 'data', 'size', 'writes')

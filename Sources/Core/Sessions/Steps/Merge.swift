@@ -8,6 +8,8 @@ struct SessionMerge: Sendable {
     case write(StoredData)
     case unmergeable
     case tooManyMembers
+    /// Another request has changed the key with this quoted name too.
+    case overlap(ArraySlice<UInt8>)
     case refused(CommandError)
   }
 
@@ -22,15 +24,21 @@ struct SessionMerge: Sendable {
   private let data: [UInt8]
   /// `data` as the first attempt would have stored it.
   private let original: StoredData
-  /// Computed at the first conflict, so that a write without a conflict parses nothing.
+  /// Without a check, it is computed at the first conflict, so that other writes parse nothing.
   private var changes: JSONChanges?
+  var check: SaveCheck?
+  /// Whether the caller has changed anything that another request must not overwrite.
+  let isChange: Bool
   private var attempts = 0
   private var processedBytes = 0
 
-  init(base: [UInt8], data: [UInt8], stored: StoredData) {
+  init(base: [UInt8], data: [UInt8], stored: StoredData, check: SaveCheck?) {
     self.base = base
     self.data = data
+    self.check = check
     original = stored
+    if check != nil, base != data { changes = try? JSONChanges(from: base, to: data) }
+    isChange = changes.flatMap { check?.isChange($0) } ?? (base != data)
   }
 
   var isExhausted: Bool { attempts >= Self.attemptsMax || processedBytes >= Self.processedBytesMax }
@@ -42,9 +50,12 @@ struct SessionMerge: Sendable {
   }
 
   /// Applies the caller's changes to `found`, the current data of the session with this stored id.
-  mutating func apply(to found: StoredData, of session: [UInt8], _ context: SessionContext)
-    -> Outcome
-  {
+  ///
+  /// - Parameter holdsLock: A lock's holder may have had effects outside the session, so its
+  ///   changes are not checked.
+  mutating func apply(
+    to found: StoredData, of session: [UInt8], holdsLock: Bool, _ context: SessionContext
+  ) -> Outcome {
     attempts += 1
     let configuration = context.configuration
     let bytesMax = configuration.dataBytesMax
@@ -58,6 +69,11 @@ struct SessionMerge: Sendable {
       if changes == nil, base.count <= bytesMax {
         processedBytes += base.count + data.count
         changes = try JSONChanges(from: base, to: data)
+      }
+      if let check, let changes, !holdsLock, let stored = try JSONMembers.split(current),
+        let name = check.conflict(changes, with: stored)
+      {
+        return .overlap(name)
       }
       merged = try changes?.applied(to: current)
     } catch {

@@ -26,6 +26,15 @@ enum EndReason: String {
     let age = ageMilliseconds.map { " (\($0) ms ago)" } ?? ""
     return .error("\(ErrorWord.noSession) \(name): \(text)\(age)")
   }
+
+  /// How long ago an id was replaced, if the reply says that it was. The age is missing, and counts
+  /// as 0, if an earlier release replaced the id.
+  static func regenerationAge(in reply: SessionReply) -> Int64? {
+    guard case .error(let text) = reply,
+      text.hasPrefix("\(ErrorWord.noSession) \(regenerated.name)")
+    else { return nil }
+    return Int64(text.filter(\.isNumber)) ?? 0
+  }
 }
 
 /// The replies of commands whose effect must survive a failover.

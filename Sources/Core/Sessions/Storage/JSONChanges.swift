@@ -11,6 +11,15 @@ struct JSONChanges: Sendable {
   private var updates: [Name: Member] = [:]
   private var order: [Name] = []
   private let removed: Set<Name>
+  /// Every difference. A missing value is nil.
+  private(set) var all: [Change] = []
+
+  struct Change {
+    let name: ArraySlice<UInt8>
+    let quotedName: ArraySlice<UInt8>
+    let old: ArraySlice<UInt8>?
+    let new: ArraySlice<UInt8>?
+  }
 
   /// Returns nil unless both are JSON objects.
   init?(from base: [UInt8], to data: [UInt8]) throws(JSONScanner.TooManyMembers) {
@@ -23,6 +32,11 @@ struct JSONChanges: Sendable {
       guard before[name]?.value != after[name]?.value else { continue }
       updates[name] = after[name]
       order.append(name)
+    }
+    all = (order + old.map(\.name).filter(removed.contains)).map { name in
+      Change(
+        name: name, quotedName: (after[name] ?? before[name])?.quotedName ?? [],
+        old: before[name]?.value, new: after[name]?.value)
     }
   }
 

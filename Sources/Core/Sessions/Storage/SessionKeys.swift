@@ -57,6 +57,9 @@ package struct SessionKeys: Sendable, Equatable {
   package func session(_ stored: [UInt8]) -> [UInt8] { sessions.key(stored) }
   /// The lock of a session: a string, the owner's token, with a TTL.
   package func lock(_ stored: [UInt8]) -> [UInt8] { key("lock:session:{", stored, "}") }
+  /// Whose turn it is among the requests of a session: see ``TurnScript``.
+  func turn(_ stored: [UInt8]) -> [UInt8] { key("lock:session:{", stored, "}:turn") }
+
   /// A user's sessions: a sorted set of ``IndexMember`` by absolute deadline.
   package func index(ofUser user: [UInt8]) -> [UInt8] { key("user:{", user, "}:sessions") }
   /// A user's epoch.

@@ -45,9 +45,7 @@ final class HostLocks: Sendable {
     var client = Self.client(ask.client, ask.peer, at: ask.position, from: index)
     client.isInherited = isInherited || Self.isGone(client)
     change(near: index) { table, now, random in
-      table.execute(
-        ask.arguments, of: client, isExecuted: ask.isExecuted, nowMilliseconds: now, random: &random
-      )
+      table.execute(ask, of: client, nowMilliseconds: now, random: &random)
     }
   }
 

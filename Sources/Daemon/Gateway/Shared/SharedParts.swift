@@ -30,6 +30,8 @@ struct SharedParts: Sendable {
   let descriptors: DescriptorReserve
   /// Shared because an app may read a session on one connection and write it on another.
   let versionReads = VersionReads()
+  /// Shared so that every worker knows which routes only read.
+  let routes = HostRoutes()
 
   /// - Parameter group: The event loops that handle TLS.
   init(
