@@ -57,6 +57,22 @@ package struct JSONScanner {
     return scanner.skipToEnd() ? string : nil
   }
 
+  /// Splits valid JSON into scalars, names with their colons, and single punctuation characters.
+  package static func tokens(_ json: [UInt8]) -> some Sequence<ArraySlice<UInt8>> {
+    sequence(state: JSONScanner(json, Options())) { scanner in
+      guard !scanner.skipToEnd() else { return nil }
+      let start = scanner.position
+      if "{}[],".utf8.contains(json[start]) {
+        scanner.position += 1
+      } else {
+        guard scanner.skipScalar() else { return nil }
+        let end = scanner.position
+        if !scanner.skipToken(":") { scanner.position = end }
+      }
+      return json[start..<scanner.position]
+    }
+  }
+
   private let json: [UInt8]
   private let options: Options
   private var position = 0

@@ -129,7 +129,7 @@ extension HoldfastError: CustomStringConvertible {
       case .noSession(let end): "the session does not exist (\(end.rawValue))"
       case .conflict: "another request changed the session; read it again and retry"
       case .lockLost: "the session lock is no longer held, so nothing was written"
-      case .lockBusy: "another request holds the session lock"
+      case .lockBusy: "another request holds the session lock, or has made a conflicting change"
       case .bindingMismatch: "the session is bound to another IP address"
       case .sessionLimit: "the user has reached the session limit"
       case .idTaken: "the session id is or was in use; generate another one"

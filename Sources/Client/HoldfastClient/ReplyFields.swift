@@ -12,7 +12,8 @@ enum ReplyFields {
   static let ended = ["count", "state"]
   static let list = ["cursor", "rows"]
   static let row = ["handle", "created", "seen", "ttl", "ip", "meta"]
-  static let lock = ["token", "fencing", "session"]
+  static let lock = ["token", "fencing"]
+  static let opened = get + ["mismatch", "token", "former"]
 }
 
 extension RESPValue {

@@ -55,6 +55,8 @@
       let session = WebSession(
         manager, cookieHeaders: request.headers[values: .cookie],
         address: address(request, context), userAgent: request.headers[.userAgent],
+        route: .init(
+          method: request.method.rawValue, path: request.uri.path, pattern: context.endpointPath),
         log: { logger.warning("\($0)") })
       do {
         var response = try await session.run { try await next(request, context) }

@@ -54,10 +54,17 @@ export interface Options {
   idleSeconds?: number;
   /** The absolute lifetime. Without it, a session is not cut off before its cookie expires. */
   days?: number;
-  /** Makes requests of one session wait for each other. Requires `middleware()`. */
+  /**
+   * By default, the requests of one session take turns, and a save that would lose a change fails. True locks the
+   * session in every request, and requires `middleware()`. With false, the last write to a key wins.
+   */
   lock?: boolean;
-  /** How long a request waits for another one's lock. With 0, it fails immediately. The default is the timeout. */
+  /** How long a request waits for another one's lock. With 0, it fails immediately. The default is 5. */
   lockWaitSeconds?: number;
+  /** Requests whose path starts with one of these lock their session. Requires `middleware()`. */
+  lockPaths?: string[];
+  /** Session keys for which concurrent changes are no conflict. */
+  lastWriteWins?: string[];
   /** The maximum number of sessions per user. */
   limit?: number;
   /** Whether a login above the limit revokes the oldest session or fails. */
@@ -135,7 +142,7 @@ export class HoldfastError extends Error {
 /** Sessions are temporarily unavailable. Express sends status 503 with `Retry-After`. */
 export class UnavailableError extends HoldfastError {}
 
-/** Another request held the session's lock for too long, or changed the same key while this one had no lock. */
+/** Another request held the session's lock for too long, changed the same key, or replaced the id. */
 export class SessionBusyError extends UnavailableError {}
 
 /** A login was rejected because the user has too many sessions. Express sends status 409. */
@@ -169,7 +176,7 @@ export class HoldfastStore extends session.Store {
   /** Returns a middleware for routes that lock their session. Mount it before `middleware()`. */
   withLock(options?: { waitSeconds?: number }): (request: any, response: any, next: (error?: unknown) => void) => void;
 
-  /** Returns a middleware for routes that neither take the lock nor wait for it. Mount it before `middleware()`. */
+  /** Returns a middleware for routes that take neither the lock nor a turn. Mount it before `middleware()`. */
   withoutLock(): (request: any, response: any, next: (error?: unknown) => void) => void;
 
   // Without `done`, these return a promise.

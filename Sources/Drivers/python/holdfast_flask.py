@@ -128,6 +128,11 @@ class Holdfast(SavingInterface):
         state.verified_data()
         state.run(state.lifecycle.rotate())
 
+    def release(self) -> None:
+        """Releases the session's lock or turn early. Changes are still saved with the response."""
+        state = current_state()
+        state.run(state.lifecycle.release())
+
     def set_lifetime(self, lifetime: int | timedelta) -> None:
         """Makes this session permanent, with its own idle timeout and cookie lifetime, in seconds."""
         seconds = int(lifetime.total_seconds() if isinstance(lifetime, timedelta) else lifetime)
@@ -244,12 +249,12 @@ class Holdfast(SavingInterface):
         self._configuration.client.redis = client
 
     @property
-    def lock(self) -> bool:
-        """Whether the requests of one session wait for each other."""
+    def lock(self) -> bool | None:
+        """Whether every request locks its session. With None, requests take turns."""
         return self._configuration.options.lock
 
     @lock.setter
-    def lock(self, lock: bool) -> None:
+    def lock(self, lock: bool | None) -> None:
         self._configuration.options = dataclasses.replace(self._configuration.options, lock=lock)
 
     @property
@@ -281,8 +286,7 @@ class Holdfast(SavingInterface):
         state = RequestState(configuration := self._configuration, cookie)
         options = configuration.options
         state.lifecycle.has_remember_me |= self._has_remember_me
-        state.lifecycle.lock = SessionLock(
-            configuration.client.keep_alive, lambda: _lock_policy(options), options.timeout)
+        state.lifecycle.lock = SessionLock(configuration.client.keep_alive, lambda: _lock_policy(options))
         return state
 
     def _on_flask_login(self) -> None:
@@ -382,9 +386,11 @@ def _call_serializer(method: Callable[[Any], Any], value: Any) -> Any:
 
 def _lock_policy(options: Options) -> LockPolicy:
     if not flask.has_request_context():
-        return policy_of(None, None, options.lock, options)
-    view = flask.current_app.view_functions.get(flask.request.endpoint or "")
-    return policy_of(view, flask.request.method, options.lock, options)
+        return policy_of(options)._replace(locks=bool(options.lock))
+    request = flask.request
+    view = flask.current_app.view_functions.get(request.endpoint or "")
+    pattern = request.url_rule.rule if request.url_rule else None
+    return policy_of(options, view, request.method, request.script_root + request.path, pattern)
 
 
 def _visitor(request: flask.Request) -> Visitor:

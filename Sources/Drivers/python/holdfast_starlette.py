@@ -45,7 +45,7 @@ from holdfast_sessions.lock import SessionLock
 from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
 from holdfast_sessions.migration import PreviousStore
 from holdfast_sessions.options import DEFAULT_SOCKET, Options
-from holdfast_sessions.starlette_routes import endpoint_of
+from holdfast_sessions.starlette_routes import find_route
 from holdfast_sessions.starlette_state import RequestState, Session, UnloadedSession
 from holdfast_sessions.visitor import Visitor
 
@@ -127,6 +127,10 @@ class Holdfast:
         lifecycle = _changeable(request)
         await self.load(request)
         await self._client.run(lifecycle.rotate())
+
+    async def release(self, request: HTTPConnection) -> None:
+        """Releases the session's lock or turn early. Changes are still saved with the response."""
+        await self._client.run(_state(request).lifecycle.release())
 
     async def set_lifetime(self, request: HTTPConnection, lifetime: int | timedelta) -> None:
         """Gives this session its own idle timeout and cookie lifetime, in seconds."""
@@ -238,12 +242,9 @@ class SessionMiddleware:
         if scope["type"] == "websocket":
             await self._run_websocket(request, receive, send)
             return
-        options = holdfast._options
-        endpoint = endpoint_of(scope.get("app", self.app), scope) if lock_policy.has_marked_views else None
-        policy = lock_policy.policy_of(endpoint, scope.get("method"), options.lock, options)
-        lifecycle.expects_lock = options.lock
-        if policy.locks:
-            lifecycle.lock = SessionLock(holdfast._client.keep_alive, lambda: policy, options.timeout)
+        endpoint, pattern = find_route(scope.get("app", self.app), scope)
+        policy = lock_policy.policy_of(holdfast._options, endpoint, scope["method"], scope["path"], pattern)
+        lifecycle.lock = SessionLock(holdfast._client.keep_alive, lambda: policy)
         try:
             await self._run_http(request, receive, send)
         finally:
@@ -333,6 +334,9 @@ class SessionMiddleware:
         await self._holdfast._client.run(state.lifecycle.discard())
 
     async def _release(self, lifecycle: Lifecycle) -> None:
+        if lifecycle.lock and not lifecycle.lock.token:
+            lifecycle.lock.forget()
+            lifecycle.lock = None
         if lifecycle.lock:
             # A canceled request must release its lock too.
             await asyncio.shield(self._holdfast._client.run(lifecycle.release()))

@@ -7,7 +7,9 @@ struct SessionValues: Equatable {
   private static let lifetimeKey = "holdfast.lifetime"
   private static let renewedKey = "holdfast.renewed"
 
-  static func isReserved(_ key: String) -> Bool { key == lifetimeKey || key == renewedKey }
+  static let reservedKeys = [lifetimeKey, renewedKey]
+
+  static func isReserved(_ key: String) -> Bool { reservedKeys.contains(key) }
 
   var keys: [String] { object.keys.filter { !Self.isReserved($0) } }
 
@@ -23,9 +25,19 @@ struct SessionValues: Equatable {
     set { object[Self.renewedKey] = newValue.map { Array("\($0)".utf8) } }
   }
 
-  /// The keys that both these values and `theirs` have changed since `base`, even to equal values.
+  /// Whether the app has changed any of its own keys.
+  func differs(from base: SessionValues) -> Bool {
+    (keys + base.keys).contains { object[$0] != base.object[$0] }
+  }
+
+  /// The keys that both these values and `theirs` have changed since `base`, unless they agree on a
+  /// string, a boolean or a removal.
   func conflictingKeys(with theirs: JSONObject, base: SessionValues) -> [String] {
-    (keys + base.keys).filter { object[$0] != base.object[$0] && theirs[$0] != base.object[$0] }
+    (keys + base.keys).filter { key in
+      let mayCount = object[key]?.first.map { !"\"tfn".utf8.contains($0) } ?? false
+      return object[key] != base.object[key] && theirs[key] != base.object[key]
+        && (mayCount || object[key] != theirs[key])
+    }
   }
 
   private func number(_ key: String) -> Int? {

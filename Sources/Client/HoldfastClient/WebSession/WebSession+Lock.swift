@@ -5,14 +5,31 @@ extension WebSession {
   public enum LockPolicy: Sendable, Equatable {
     /// Locks the session. If `wait` is `nil`, ``WebSessionSettings/lockWait`` applies.
     case lock(wait: Duration? = nil)
-    /// Neither takes the lock nor waits for it. In an app that locks, a save of a key that another
-    /// request has changed fails with ``HoldfastError/lockBusy(remainingMilliseconds:)``.
+    /// Takes neither the lock nor a turn. A save of a key that another request has changed still
+    /// fails with ``HoldfastError/lockBusy(remainingMilliseconds:)``.
     case skip
   }
 
-  /// How long a failover may pause a request, as in the daemon's default settings.
-  private static let outageTime = Duration.seconds(15)
-  private static let outagePoll = Duration.milliseconds(100)
+  /// What identifies a request among the app's routes.
+  public struct Route: Sendable {
+    let path: String
+    /// The route for turns, and the same without a path, which could hold a secret.
+    let name: String
+    let label: String
+
+    /// Describes a request.
+    ///
+    /// - Parameters:
+    ///   - method: The HTTP method.
+    ///   - path: The path, without the query.
+    ///   - pattern: The router's pattern for the path, such as `/orders/{id}`, if it is known.
+    public init(method: String, path: String, pattern: String? = nil) {
+      (self.path, name) = (path, "\(method) \(pattern ?? path)")
+      label = pattern == nil ? method : name
+    }
+  }
+
+  private static let inMemoryTurnWait = Duration.seconds(2)
 
   /// Chooses this request's lock policy.
   ///
@@ -26,50 +43,58 @@ extension WebSession {
     }
   }
 
-  /// Nil if this request does not lock.
-  var lockWait: Duration? {
-    switch lockPolicy ?? (settings.locksSessions ? .lock() : .skip) {
-    case .lock(let wait): wait ?? settings.lockWait ?? settings.lockTimeout
-    case .skip: nil
+  /// Releases the session's lock or turn early. Changes are still saved at the end of the request.
+  public func release() async {
+    await exclusively {
+      mayLock = false
+      await unlock()
     }
   }
 
-  /// Takes no lock if the id has been replaced.
-  ///
-  /// - Parameter willWait: Called once if the lock is not granted immediately.
-  /// - Returns: The session, if it was read together with the lock.
-  func acquireLock(_ id: SessionID, wait: Duration, willWait: () async throws -> Void) async throws
-    -> Session?
-  {
-    var deadline = ContinuousClock.now + wait
-    var outageEnd: ContinuousClock.Instant? = .now + Self.outageTime
-    var slice = Duration.zero
-    while true {
-      do {
-        if slice == .zero, let client {
-          let grant = try await client.lockAndLoad(id, ttl: settings.lockTimeout, address: address)
-          lock = (id, grant.lock.token)
-          return grant.session
-        }
-        let token = try await store.lock(id, ttl: settings.lockTimeout, wait: slice).token
-        lock = (id, token)
-        return nil
-      } catch HoldfastError.noSession {
-        return nil
-      } catch let error as HoldfastError {
-        switch error {
-        case .lockBusy where .now < deadline: outageEnd = nil
-        case .noMaster, .uncertain, .unreplicated:
-          outageEnd = outageEnd ?? .now + Self.outageTime
-          guard let outageEnd, .now < outageEnd else { throw error }
-          // A failover delays the lock's holder too, so the wait starts again.
-          deadline = .now + max(wait, Self.outagePoll)
-        default: throw error
-        }
-      }
-      if slice == .zero { try await willWait() }
-      let end = min(deadline, outageEnd ?? .now + Self.outageTime)
-      slice = max(.milliseconds(1), ContinuousClock.now.duration(to: end))
+  /// Nil if this request takes a turn.
+  private var policy: LockPolicy? {
+    if let lockPolicy { return lockPolicy }
+    if settings.lockPaths.contains(where: route.path.hasPrefix) { return .lock() }
+    return settings.chosenLock.map { $0 ? .lock() : .skip }
+  }
+
+  var lockWait: Duration {
+    if case .lock(let wait?) = policy { wait } else { settings.lockWait ?? .seconds(5) }
+  }
+
+  /// Whether a save fails rather than overwrite another request's change.
+  var isChecked: Bool { settings.chosenLock != false || policy != .skip }
+
+  /// Reads the session after the wait for the lock or the turn.
+  func open(_ id: SessionID) async throws -> Session {
+    let policy = mayLock && !isFinished ? policy : .skip
+    guard policy != .skip else { return try await store.load(id, address: address) }
+    guard let client else { return try await openInOtherStore(id, locks: policy != nil) }
+    let opened =
+      policy == nil
+      ? try await client.open(id, address: address, takingTurnOf: route.name)
+      : try await client.open(id, address: address, lockingFor: settings.lockTimeout, wait: lockWait)
+    lock = opened.token.map { (id, $0, isExclusive: policy != nil) }
+    hasFormerData = opened.isFormer
+    return opened.session
+  }
+
+  /// Only the daemon has turns, so a short wait for a second lock stands in for one.
+  private func openInOtherStore(_ id: SessionID, locks: Bool) async throws -> Session {
+    let former = try await store.load(id, address: address)
+    guard let name = locks ? id : SessionID("turn-" + id.text.prefix(200)) else { return former }
+    do {
+      let wait = locks ? lockWait : Self.inMemoryTurnWait
+      lock = (name, try await store.lock(name, ttl: settings.lockTimeout, wait: wait).token, locks)
+    } catch HoldfastError.noSession {
+      // The read tells why.
+    } catch HoldfastError.lockBusy where !locks {}
+    do {
+      return try await store.load(id, address: address)
+    } catch HoldfastError.noSession(.regenerated) where former.newID == nil {
+      await unlock()
+      hasFormerData = true
+      return former
     }
   }
 

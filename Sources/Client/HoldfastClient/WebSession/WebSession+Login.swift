@@ -105,7 +105,7 @@ extension WebSession {
     }
     changed.user = options.user ?? stored.user
     state = .live(changed)
-    lock?.id = changed.id
+    if lock?.id == stored.id { lock?.id = changed.id }
     sendsCookie = true
     return true
   }

@@ -15,22 +15,9 @@ extension WebSession {
   func loadIfNeeded() async throws {
     guard case .unread = state else { return }
     guard let givenID else { return forget(becoming: .empty) }
-    var former: Session?
     do {
-      var session: Session?
-      if let wait = lockWait, lock == nil, !isFinished {
-        session = try await acquireLock(givenID, wait: wait) {
-          former = try await store.get(givenID, address: address, isTouching: false)
-        }
-      }
-      if session == nil { session = try await store.load(givenID, address: address) }
-      if let session { adopt(session, givenID) }
+      adopt(try await open(givenID), givenID)
     } catch HoldfastError.noSession(let end) {
-      if end == .regenerated, let former, former.newID == nil {
-        await unlock()
-        hasFormerData = true
-        return adopt(former, givenID)
-      }
       arrivedSuperseded = end == .regenerated
       forget(becoming: arrivedSuperseded ? .superseded : .empty)
     } catch HoldfastError.bindingMismatch {
@@ -92,9 +79,6 @@ extension WebSession {
       do {
         try await update(stored)
       } catch HoldfastError.noSession {
-        if hasFormerData {
-          log("A request's changes were not stored, because the session's id changed as it waited.")
-        }
         forget(becoming: .superseded)
       }
     }
@@ -131,47 +115,50 @@ extension WebSession {
       meta: nil)
   }
 
-  /// Saves the session. If another request has saved it meanwhile, merges the changes by key. The
-  /// daemon's merge does not report a key that both requests changed, so that is checked here
-  /// first.
+  /// Saves the session. If another request has saved it meanwhile, merges the changes by key.
   private func write(_ stored: Stored) async throws {
-    let mayOverwrite = lock != nil || (lockWait == nil && !settings.locksSessions)
-    var (data, version) = (values.object, stored.version)
-    var hasLostReply = false
+    guard let client else { return try await writeToOtherStore(stored) }
+    let check = HoldfastClient.Check(
+      exemptKeys: SessionValues.reservedKeys + settings.lastWriteWins, lockWait: lockWait,
+      route: route.name, report: { [log, route] in log(Self.advice($0, route)) })
+    try await client.save(
+      stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
+      token: lock?.token, check: isChecked ? check : nil)
+    lock = nil
+  }
+
+  private static func advice(_ conflict: String, _ route: Route) -> String {
+    "\(conflict). Route: \(route.label). Lock the route, or list the key in lastWriteWins."
+  }
+
+  /// Does the daemon's check here, except that a refreshed time counts as a change.
+  private func writeToOtherStore(_ stored: Stored) async throws {
+    let token = lock?.isExclusive == true ? lock?.token : nil
+    guard isChecked, token == nil else {
+      return try await store.merge(
+        stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
+        token: token)
+    }
+    let busy = HoldfastError.lockBusy(remainingMilliseconds: nil)
     for _ in 0..<Self.writesMax {
       do {
-        if let token = lock?.token, let client {
-          try await client.setAndUnlock(stored.id, data.bytes, version: version, token: token)
-          lock = nil
-          return
+        let current = try await store.load(stored.id, address: address)
+        guard var data = current.data.isEmpty ? JSONObject() : JSONObject(current.data) else {
+          throw busy
         }
+        let keys = values.conflictingKeys(with: data, base: stored.base)
+        if let key = keys.first(where: { !settings.lastWriteWins.contains($0) }) {
+          log(Self.advice("Another request has also changed the key \(key.debugDescription)", route))
+          throw busy
+        }
+        data.apply(from: stored.base.object, to: values.object)
         try await store.set(
-          stored.id, data.bytes, version: version, token: lock?.token, keepingTTL: false)
+          stored.id, data.bytes, version: current.version, token: nil, keepingTTL: false)
         return
-      } catch HoldfastError.connectionLost where !hasLostReply {
-        // Finding this data in the session would prove neither who wrote it nor that it is
-        // replicated. The daemon recognizes a repeated write by its token, or reports a conflict.
-        hasLostReply = true
-        continue
+      } catch HoldfastError.noSession(.regenerated) where values.differs(from: stored.base) {
+        throw busy
       } catch HoldfastError.conflict {}
-      let current = try await store.load(stored.id, address: address)
-      guard let theirs = current.data.isEmpty ? JSONObject() : JSONObject(current.data) else {
-        throw HoldfastError.conflict(version: current.version)
-      }
-      let keys = values.conflictingKeys(with: theirs, base: stored.base)
-      guard mayOverwrite || keys.isEmpty else {
-        throw HoldfastError.lockBusy(remainingMilliseconds: nil)
-      }
-      let overwrites = keys.contains { theirs[$0] != values.object[$0] }
-      if overwrites, let warning = manager.conflictWarning.take() { log(warning) }
-      if mayOverwrite {
-        return try await store.merge(
-          stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
-          token: lock?.token)
-      }
-      (data, version) = (theirs, current.version)
-      data.apply(from: stored.base.object, to: values.object)
     }
-    throw HoldfastError.lockBusy(remainingMilliseconds: nil)
+    throw busy
   }
 }

@@ -3,8 +3,8 @@
 /// The session of one HTTP request, as a JSON object with keys and values.
 ///
 /// The session is read on first use and written once, at the end of the request, if it changed.
-/// Concurrent requests that change different keys keep all of their changes. A visitor with nothing
-/// to store gets neither a session nor a cookie.
+/// Concurrent requests take turns, and a save that would lose another request's change fails. A
+/// visitor with nothing to store gets neither a session nor a cookie.
 ///
 /// ```swift
 /// let session = try WebSession.current
@@ -53,16 +53,18 @@ public actor WebSession {
   let givenID: SessionID?
   let address: String?
   let userAgent: String?
+  let route: Route
   let log: @Sendable (String) -> Void
 
   var state = State.unread
   /// The id was already superseded when it was read, so this request has seen no data.
   var arrivedSuperseded = false
   var values = SessionValues()
-  var lock: (id: SessionID, token: LockToken)?
+  /// The lock, or else the turn.
+  var lock: (id: SessionID, token: LockToken, isExclusive: Bool)?
+  var mayLock = true
   var lockPolicy: LockPolicy?
-  /// Whether the data was read before a wait for the lock, during which another request changed the
-  /// session's id.
+  /// Whether the data was read before a wait, during which another request changed the id.
   var hasFormerData = false
   var sendsCookie = false
   /// Applies only if the request ends without a session.
@@ -86,15 +88,18 @@ public actor WebSession {
   ///   - cookieHeaders: The values of the request's `Cookie` headers.
   ///   - address: The visitor's IP address, for device lists and IP binding.
   ///   - userAgent: The request's `User-Agent` header, for device lists.
+  ///   - route: The request's route. Without it, all requests count as one route, and so those that
+  ///     only read take turns too.
   ///   - log: Receives a warning about a problem that does not fail the request.
   public init(
     _ manager: WebSessionManager, cookieHeaders: [String], address: String? = nil,
-    userAgent: String? = nil, log: @escaping @Sendable (String) -> Void
+    userAgent: String? = nil, route: Route? = nil, log: @escaping @Sendable (String) -> Void
   ) {
     self.manager = manager
     givenID = manager.settings.cookie.id(in: cookieHeaders)
     self.address = address
     self.userAgent = userAgent
+    self.route = route ?? Route(method: "ANY", path: "")
     if let warning = manager.warning.take() { log(warning) }
     self.log = log
   }

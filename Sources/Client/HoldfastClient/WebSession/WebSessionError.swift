@@ -49,6 +49,8 @@ public struct WebSessionError: Error, Sendable, Equatable, CustomStringConvertib
     "The session has already been saved. Change it before the handler returns its response.")
   /// The wait for a lock is negative.
   public static let negativeLockWait = Self("The wait for a lock must not be negative.")
+  /// A path in ``WebSessionSettings/lockPaths`` could never match.
+  public static let invalidLockPath = Self("Each path in lockPaths must start with \"/\".")
   /// A route has chosen its lock policy after the session was read.
   public static let alreadyRead = Self(
     "The session has already been read. Choose the lock policy before anything uses the session.")

@@ -12,9 +12,6 @@ public struct WebSessionManager: Sendable {
   public let settings: WebSessionSettings
 
   let warning: PendingWarning
-  let conflictWarning = PendingWarning(
-    "Two requests had a conflict over one session key, and the earlier change was overwritten. "
-      + "Set locksSessions, and lock in every route that changes the session.")
 
   /// Bounds a device list at 100,000 sessions.
   private static let pagesMax = 100

@@ -33,15 +33,24 @@ public struct WebSessionSettings: Sendable {
   public var limitPolicy = SessionOptions.LimitPolicy.evict
   /// Whether a login binds the session to the visitor's IP address. The default is off.
   public var binding = Binding.off
-  /// Whether requests of one session wait for each other. The default is `false`.
+  /// Whether every request locks its session.
   ///
-  /// Enable this if concurrent requests update the same key, such as a counter. The lock is
-  /// acquired on first use and expires after ``lockTimeout``.
-  public var locksSessions = false
+  /// Unless you set it, requests take turns, and a save that would lose another request's change
+  /// fails. If you set it to `false`, the last write to a key wins instead. The lock is acquired on
+  /// first use and expires after ``lockTimeout``.
+  public var locksSessions: Bool {
+    get { chosenLock ?? false }
+    set { chosenLock = newValue }
+  }
+  private(set) var chosenLock: Bool?
+  /// Requests whose path starts with one of these lock their session.
+  public var lockPaths: [String] = []
+  /// The keys for which concurrent changes are no conflict.
+  public var lastWriteWins: [String] = []
   /// How long a request may hold the lock. The default is 30 seconds.
   public var lockTimeout = Duration.seconds(30)
   /// How long a request waits for another request's lock before it fails with
-  /// ``HoldfastError/lockBusy(remainingMilliseconds:)``. If `nil`, this is ``lockTimeout``.
+  /// ``HoldfastError/lockBusy(remainingMilliseconds:)``. If `nil`, this is 5 seconds.
   ///
   /// With zero, a busy session fails immediately. A failover still only pauses the request.
   public var lockWait: Duration?
@@ -68,6 +77,7 @@ public struct WebSessionSettings: Sendable {
     if let limit, limit <= 0 { throw WebSessionError.invalidSetting("limit") }
     if lockTimeout.milliseconds <= 0 { throw WebSessionError.invalidSetting("lockTimeout") }
     if let lockWait, lockWait < .zero { throw WebSessionError.negativeLockWait }
+    if !lockPaths.allSatisfy({ $0.hasPrefix("/") }) { throw WebSessionError.invalidLockPath }
   }
 
   /// The maximum lifetime of one session. `lifetime` is the session's own, in seconds.

@@ -5,19 +5,22 @@ const { hasCode, ignoreUnstorable, ignoring } = require('./errors');
 
 /** @typedef {Record<string, string | number | boolean | Array<string | number> | undefined>} Options */
 /**
- * @typedef {{ data: string, version: number, ttl: number, user?: string, handle?: string, isReplaced: boolean }} Stored
+ * `token` holds a lock or a turn. `isFormer` marks data from before a wait, during which the id was replaced.
+ * @typedef {{ data: string, version: number, ttl: number, user?: string, handle?: string, token?: string,
+ *   isFormer: boolean }} Stored
  */
 /**
  * Why a read found nothing. The session is `bound` to another address, or has a new id: the old one is `superseded`
  * while concurrent requests may still carry it, and `outdated` after that. Undefined covers every other cause.
  * @typedef {'bound' | 'superseded' | 'outdated' | undefined} Miss
  */
-/** @typedef {{ token?: string, stored?: Stored }} Grant There is no token if the id has no session. */
+/** @typedef {import('./channel').Channel} Channel */
 /** @typedef {import('../index').Revocation} Revocation */
 
 const SESSION_FIELDS = [
   'data', 'version', 'user', 'ttl', 'id', 'created', 'seen', 'absolute', 'authenticated', 'ip', 'meta', 'handle',
 ];
+const OPENED_FIELDS = [...SESSION_FIELDS.slice(0, 5), 'mismatch', 'token', 'former'];
 const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
 const USER_BYTES_MAX = 256;
 const SUPERSEDED_MILLISECONDS = 10_000;
@@ -47,21 +50,28 @@ function words(options) {
   });
 }
 
-/** @type {(reply: unknown) => Stored} */
-function storedIn(reply) {
-  const { data, version, ttl, user, handle, id: newID } = fields(reply, SESSION_FIELDS);
-  return { data, version: Number(version), ttl: Number(ttl), user: user ?? undefined, handle, isReplaced: !!newID };
-}
-
 /** The SESSION.* commands. */
 class Client {
   /** @param {import('./channel').Channel} channel */
   constructor(channel) { this.channel = channel; }
 
-  /** @type {(id: string, options: Options) => Promise<Stored | Miss>} */
-  async get(id, options) {
+  /** @type {(id: string, options: Options, channel?: Channel) => Promise<Stored | Miss>} */
+  get(id, options, channel) {
+    const names = options.turn ? OPENED_FIELDS : SESSION_FIELDS;
+    return this.#read(['SESSION.GET', id, 'REASON', ...words(options)], names, channel);
+  }
+
+  /** @type {(id: string, options: Options, read: Options, channel?: Channel) => Promise<Stored | Miss>} */
+  lock(id, options, read, channel) {
+    return this.#read(['SESSION.LOCK', id, ...words({ ...options, open: true, ...read })], OPENED_FIELDS, channel);
+  }
+
+  /** @type {(command: Array<string | number>, names: string[], channel?: Channel) => Promise<Stored | Miss>} */
+  async #read(command, names, channel = this.channel) {
     try {
-      return storedIn(await this.channel.send(['SESSION.GET', id, 'REASON', ...words(options)]));
+      const { data, version, ttl, user, handle, token, former } = fields(await channel.send(command), names);
+      const numbers = { version: Number(version), ttl: Number(ttl), isFormer: Number(former) === 1 };
+      return { data, ...numbers, user: user ?? undefined, handle, token: token ?? undefined };
     } catch (error) {
       if (!hasCode(error, 'NOSESSION', 'BINDMISMATCH')) throw error;
       if (error.code === 'BINDMISMATCH') return 'bound';
@@ -90,25 +100,15 @@ class Client {
 
   /**
    * Returns false if the session is gone.
-   * @type {(id: string, data: string, options: Options, retries?: boolean) => Promise<boolean>}
+   * @type {(id: string, data: string, options: Options, retries?: boolean, channel?: Channel) => Promise<boolean>}
    */
-  async set(id, data, options, retries) {
+  async set(id, data, options, retries, channel = this.channel) {
     try {
-      await this.channel.send(['SESSION.SET', id, data, ...words(options)], retries);
+      await channel.send(['SESSION.SET', id, data, ...words(options)], retries);
       return true;
     } catch (error) {
       return ignoring('NOSESSION')(error) ?? false;
     }
-  }
-
-  /**
-   * Like `set`. If the write has also released the lock of the option `token`, it calls `didUnlock`.
-   * @type {(id: string, data: string, options: Options, didUnlock: () => void) => Promise<boolean>}
-   */
-  async setAndUnlock(id, data, options, didUnlock) {
-    const isWritten = await this.set(id, data, { ...options, unlock: true });
-    if (isWritten) didUnlock();
-    return isWritten;
   }
 
   /** @type {(id: string, options: Options) => Promise<void>} */
@@ -197,19 +197,6 @@ class Client {
     const reply = await this.channel.send(['SESSION.LOGIN', name, 'FAIL', ...words({ ip })]);
     return Number(fields(reply, ['ok', 'fail']).fail);
   }
-
-  /** @type {(id: string, options: Options, channel?: import('./channel').Channel) => Promise<Grant>} */
-  async lock(id, options, channel = this.channel) {
-    const reply = await channel.send(['SESSION.LOCK', id, ...words(options)]).catch(ignoring('NOSESSION'));
-    const { token, session } = fields(reply ?? {}, ['token', 'fencing', 'session']);
-    return { token, stored: session && storedIn(session) };
-  }
-
-  /**
-   * Like `lock`, and asks for the session with the options of `get`.
-   * @type {(id: string, options: Options, read: Options) => Promise<Grant>}
-   */
-  lockAndGet(id, options, read) { return this.lock(id, { ...options, get: true, ...read }); }
 
   /** @type {(id: string, token: string) => Promise<void>} */
   async unlock(id, token) { await this.channel.send(['SESSION.UNLOCK', id, token, 'NOWAIT']); }

@@ -32,19 +32,6 @@ function merge(mine, base, theirs) {
 }
 
 /**
- * Returns the two new values, as JSON, of each of the app's keys that both `mine` and `theirs` have changed. All three
- * are JSON objects.
- * @type {(mine: string, base: string, theirs: string) => string[][]}
- */
-function collisions(mine, base, theirs) {
-  const all = [base, mine, theirs].map((text) => new Map(Object.entries(JSON.parse(text))));
-  return [...new Set([...all[0].keys(), ...all[1].keys()])].flatMap((key) => {
-    const [before, ...after] = all.map((each) => JSON.stringify(each.get(key)));
-    return key === 'cookie' || after.includes(before) ? [] : [after];
-  });
-}
-
-/**
  * The keys that hold the app's data. Passport leaves an empty object behind after a logout.
  * @param {Data} session
  */
@@ -109,5 +96,5 @@ function serialize(session, storedCookie) {
 }
 
 module.exports = {
-  collisions, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize,
+  cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize,
 };

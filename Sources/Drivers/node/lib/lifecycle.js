@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const crypto = require('node:crypto');
-const { collisions, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject } = require('./data');
+const { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject } = require('./data');
 const { HoldfastError, SessionBusyError, hasCode, ignoring } = require('./errors');
+const { Locks } = require('./locks');
 const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
 const { remembersUsers, userIn } = require('./users');
-const { warnOnce } = require('./warnings');
 
 /** @typedef {import('./data').Data} Data */
 /** @typedef {import('./visit').Visit} Visit */
-/** @typedef {import('./client').Miss} Miss */
 /** @typedef {import('./client').Options} Options */
-/** @typedef {import('./client').Stored} Stored */
 
 const DEFAULT_IDLE_SECONDS = 7200;
 const DEFAULT_ABSOLUTE_SECONDS = 30 * 86_400;
@@ -52,25 +50,28 @@ class Lifecycle {
     this.#store = store;
     this.#client = client;
     this.#settings = settings;
+    this.locks = new Locks(client, settings);
     this.#migration = new Migration(client, settings);
   }
 
   /**
    * `open` belongs to an unfinished request. Passport has reported its login as saved, so the result includes it.
-   * `former` is what the request read before it waited for the lock, and `granted` what it read with the lock.
+   * With `isOpening`, the read takes the request's lock or turn.
    * @param {string} id
    * @param {Visit} [visit]
-   * @param {{ skipsBinding?: boolean, open?: Snapshot, former?: Stored | Miss, granted?: Stored }} [how]
+   * @param {{ skipsBinding?: boolean, open?: Snapshot, isOpening?: boolean }} [how]
    * @returns {Promise<Data | undefined>}
    */
-  async load(id, visit, { skipsBinding = false, open, former, granted } = {}) {
+  async load(id, visit, { skipsBinding = false, open, isOpening = false } = {}) {
     const options = readOptions(visit);
-    const read = () => (skipsBinding ? this.#client.lookUp(id) : this.#client.get(id, options));
-    let stored = granted ?? await read();
+    const read = () => {
+      if (visit && isOpening) return this.locks.open(id, visit, options);
+      return skipsBinding ? this.#client.lookUp(id) : this.#client.get(id, options);
+    };
+    let stored = await read();
     if (!stored && await this.#migration.adopt(id, (data) => this.#attributes(data, visit))) stored = await read();
     const snapshot = new Snapshot(id);
-    snapshot.hasFormerData = stored === 'superseded' && typeof former === 'object' && !former.isReplaced;
-    if (snapshot.hasFormerData) stored = former;
+    snapshot.hasFormerData = typeof stored === 'object' && stored.isFormer;
     if (stored === 'superseded' || (stored === 'outdated' && visit?.snapshot)) {
       const empty = { cookie: { expires: null, originalMaxAge: null } };
       Object.assign(snapshot.attach(empty), { isGone: true, wasSuperseded: true });
@@ -310,9 +311,6 @@ class Lifecycle {
     const hasNewAge = cookieAge(session.cookie) !== age;
     if (snapshot.isCutShort && !hasNewAge) await this.renew(snapshot, session);
     snapshot.isGone = !await this.#merge(snapshot, text, mayUnlock && !hasNewAge);
-    if (snapshot.isGone && snapshot.hasFormerData) {
-      this.#client.channel.log("a request's changes were not stored, because the session's id changed while it waited");
-    }
     if (snapshot.isGone) return;
     if (hasNewAge) await this.renew(snapshot, session);
     // The version stays, because Holdfast may have merged changes that this request has not seen.
@@ -320,42 +318,22 @@ class Lifecycle {
   }
 
   /**
-   * The daemon's merge reports no overwrite, so a change is first compared with the stored data. Returns false if the
-   * session is gone.
+   * Returns false if the session is gone.
    * @type {(snapshot: Snapshot, text: string, unlocks: boolean) => Promise<boolean>}
    */
   async #merge(snapshot, text, unlocks) {
-    const { id, visit } = snapshot;
+    const { id, version, visit } = snapshot;
     const token = visit?.lock?.token;
-    /** @type {(data: string, options: Options) => Promise<boolean>} */
-    const set = (data, options) => (unlocks && token
-      ? this.#client.setAndUnlock(id, data, { ...options, token }, () => visit.forgetLock())
-      : this.#client.set(id, data, { ...options, token }));
-    let [data, version] = [text, snapshot.version];
-    for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
-      const isWritten = await set(data, { version }).catch(ignoring('CONFLICT'));
-      if (isWritten !== undefined) return isWritten;
-      const stored = await this.#client.lookUp(id);
-      const isReadable = typeof stored === 'object' && parseObject(stored.data);
-      if (isReadable) this.#checkOverwrite(visit, text, snapshot.text, stored.data);
-      if (!isReadable || token || !visit?.expectsLock) {
-        return set(text, { version: snapshot.version, merge: snapshot.text });
-      }
-      [data, version] = [merge(text, snapshot.text, stored.data), stored.version];
+    const unlock = unlocks && token !== undefined;
+    try {
+      const isWritten = await this.locks.save(id, text, { version, merge: snapshot.text, token, unlock }, visit);
+      if (isWritten && unlock) visit?.forgetLock();
+      return isWritten;
+    } catch (error) {
+      // The error response must not replace the cookie of a concurrent login.
+      snapshot.isGone = hasCode(error, 'LOCKBUSY') && error.message.includes(' a new ID');
+      throw error;
     }
-    throw new SessionBusyError('LOCKBUSY too many requests are writing this session');
-  }
-
-  /** @type {(visit: Visit | undefined, mine: string, base: string, theirs: string) => void} */
-  #checkOverwrite(visit, mine, base, theirs) {
-    const values = collisions(mine, base, theirs);
-    // Equal values count too: two increments of a counter store the same number.
-    if (values.length > 0 && visit?.expectsLock && !visit.lock) {
-      throw new SessionBusyError('LOCKBUSY another request changed the same session key while this one had no lock');
-    }
-    if (values.every(([own, other]) => own === other)) return;
-    warnOnce(this.#settings.logger, 'two requests had a conflict over one session key, and the earlier change was '
-      + 'overwritten; set the option lock, and lock in every route that changes the session');
   }
 
   /**
@@ -389,7 +367,9 @@ class Lifecycle {
       const stored = await this.#client.get(source.id, { ip: visit?.ip });
       if (typeof stored !== 'object' || !parseObject(stored.data)) return false;
       ({ version } = stored);
-      if (keepsData) this.#checkOverwrite(visit, mine, source.text, stored.data);
+      if (keepsData && !visit?.lock?.isExclusive) {
+        await this.locks.save(source.id, mine, { version: source.version, merge: source.text, dryrun: true }, visit);
+      }
       if (keepsData) data = merge(mine, source.text, stored.data);
     }
     throw new HoldfastError('CONFLICT too many requests are writing this session');
@@ -440,4 +420,4 @@ class Lifecycle {
   }
 }
 
-module.exports = { Lifecycle, readOptions };
+module.exports = { Lifecycle };

@@ -1,57 +1,130 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
+const crypto = require('node:crypto');
 const { setTimeout: sleep } = require('node:timers/promises');
-const { SessionBusyError, hasCode } = require('./errors');
+const { hasCode, ignoring } = require('./errors');
 
-/** @typedef {import('./client').Grant} Grant */
-/** @typedef {{ read: import('./client').Options, willWait: () => Promise<void> }} Reader */
-/** @typedef {{ reached: Promise<void>, begin: () => void }} Turn */
-/** @typedef {{ turns: Turn[], channel?: import('./channel').Channel }} Queue */
+/** @typedef {import('./client').Options} Options */
+/** @typedef {import('./client').Stored | import('./client').Miss} Found */
+/** @typedef {import('./visit').Visit} Visit */
 
 const TTL_MILLISECONDS = 30_000;
 const RENEWAL_MILLISECONDS = 5000;
 // Bounds the lock of a request that hangs.
 const RENEWALS_MAX = 3_600_000 / RENEWAL_MILLISECONDS;
-const ATTEMPT_MILLISECONDS_MAX = 15_000;
-const FAILOVER_POLL_MILLISECONDS = 100;
+const TURN_WAIT_MILLISECONDS = 5000;
 const POLL_MILLISECONDS = 20;
-const TURNS_MAX = 1000;
-const CHANNELS_MAX = 64;
+const CHANNELS_MAX = 512;
+const IS_TAKEN = /^LOCKBUSY (the lock is held|another request has the turn)/;
 
-/**
- * Takes session locks in the order of the requests. WAIT would block a shared connection, so only a session's first
- * waiter asks the daemon, on a connection of its own.
- */
+const newNonce = () => crypto.randomBytes(16).toString('hex');
+
+/** Takes and releases locks and turns, and saves under them. The daemon does the waiting. */
 class Locks {
   #client;
-  /** @type {Map<string, Queue>} */
-  #queues = new Map();
+  #settings;
   #channelCount = 0;
 
-  /** @param {import('./client').Client} client */
-  constructor(client) { this.#client = client; }
+  /**
+   * @param {import('./client').Client} client
+   * @param {import('./settings').Settings} settings
+   */
+  constructor(client, settings) {
+    this.#client = client;
+    this.#settings = settings;
+  }
 
   /**
-   * @param {string} id
-   * @param {number | undefined} waitSeconds The default is the timeout.
-   * @param {Reader} reader An immediate grant may include the session, read with the options `read`. Otherwise,
-   *   `willWait` is called once.
-   * @returns {Promise<Grant>}
+   * Reads the session after getting the request's lock or turn, and keeps that in the visit.
+   * @type {(id: string, visit: Visit, read: Options) => Promise<Found>}
    */
-  async acquire(id, waitSeconds, reader) {
-    const queue = this.#queues.get(id) ?? { turns: [] };
-    if (queue.turns.length >= TURNS_MAX) throw new SessionBusyError('LOCKBUSY too many requests wait for this session');
-    const turn = /** @type {Turn} */ ({});
-    turn.reached = new Promise((resolve) => { turn.begin = resolve; });
-    this.#queues.set(id, queue);
-    if (queue.turns.push(turn) === 1) turn.begin();
+  async open(id, visit, read) {
+    const locks = this.#locks(visit);
+    if (locks === false) return this.#client.get(id, read);
+    const found = locks
+      ? await this.#waiting(this.#wait(visit), (wait, channel) => (
+        this.#client.lock(id, { ttl: TTL_MILLISECONDS, wait, nonce: newNonce() }, read, channel)))
+      : await this.#waiting(TURN_WAIT_MILLISECONDS, (wait, channel) => (
+        this.#client.get(id, { ...read, turn: visit.route, ...(wait ? { wait } : { nowait: true }) }, channel)))
+        .catch((error) => ignoring('LOCKBUSY')(error) ?? this.#client.get(id, read));
+    if (typeof found === 'object' && found.token) {
+      visit.lock = { id, token: found.token, isExclusive: Boolean(locks) };
+      visit.stopRenewal = locks ? this.#keep(visit.lock) : undefined;
+    }
+    return found;
+  }
+
+  /**
+   * Merges a request's changes into the session. Returns false if the session is gone.
+   * @type {(id: string, data: string, options: Options, visit?: Visit) => Promise<boolean>}
+   */
+  async save(id, data, options, visit) {
+    if (this.#settings.lock === false && !(visit && this.#locks(visit))) {
+      return options.dryrun ? true : this.#client.set(id, data, options);
+    }
+    const lastwins = JSON.stringify(['cookie', ...this.#settings.lastWriteWins]);
+    const checked = { ...options, check: true, lastwins, route: visit?.route, nonce: newNonce() };
     try {
-      const wait = waitSeconds === undefined ? this.#client.channel.timeoutMilliseconds : waitSeconds * 1000;
-      return await this.#wait(id, wait, queue, turn, reader);
+      // Code without a request may be running under the lock that it would wait for.
+      if (!visit) return await this.#client.set(id, data, checked);
+      return await this.#waiting(this.#wait(visit), (wait, channel) => (
+        this.#client.set(id, data, { ...checked, wait }, true, channel)));
+    } catch (error) {
+      if (hasCode(error, 'LOCKBUSY') && error.message.includes(' changed the key ')) {
+        this.#client.channel.log(`${error.message}. Route: ${visit?.label ?? 'unknown'}. `
+          + 'Lock the route, or list the key in the option lastWriteWins.');
+      }
+      throw error;
+    }
+  }
+
+  /**
+   * Never fails: the channel logs the error, and the lock expires by its TTL.
+   * @param {Visit} visit
+   */
+  async release(visit) {
+    const lock = visit.forgetLock();
+    if (lock) await this.#client.unlock(lock.id, lock.token).catch(() => {});
+  }
+
+  /** @type {(visit: Visit) => boolean | undefined} Undefined means that the request takes a turn. */
+  #locks({ lockPolicy, path }) {
+    // Express ignores the case of a path by default.
+    const isListed = this.#settings.lockPaths.some((each) => path.toLowerCase().startsWith(each.toLowerCase()));
+    return lockPolicy?.locks ?? (isListed || this.#settings.lock);
+  }
+
+  /** @param {Visit} visit */
+  #wait(visit) { return 1000 * (visit.lockPolicy?.waitSeconds ?? this.#settings.lockWaitSeconds); }
+
+  /**
+   * A wait would block the shared connection, so a command is repeated on a connection of its own if it has to wait.
+   * Without one, as with the app's own client, it polls.
+   * @type {<T>(milliseconds: number, send: (wait: number, channel?: import('./channel').Channel) => Promise<T>) =>
+   *   Promise<T>}
+   */
+  async #waiting(milliseconds, send) {
+    const deadline = performance.now() + milliseconds;
+    // The daemon must reply before the connection times out.
+    const patience = 0.6 * this.#client.channel.timeoutMilliseconds;
+    let channel;
+    try {
+      for (;;) {
+        try {
+          const left = Math.min(Math.max(1, deadline - performance.now()), patience);
+          return await send(channel ? Math.ceil(left) : 0, channel);
+        } catch (error) {
+          if (!hasCode(error, 'LOCKBUSY') || !IS_TAKEN.test(error.message) || performance.now() >= deadline) throw error;
+        }
+        if (!channel && this.#channelCount < CHANNELS_MAX) {
+          channel = this.#client.channel.dedicated();
+          if (channel) this.#channelCount += 1;
+        }
+        if (!channel) await sleep(POLL_MILLISECONDS * (0.5 + Math.random() / 2));
+      }
     } finally {
-      queue.turns.splice(queue.turns.indexOf(turn), 1);
-      queue.turns[0]?.begin();
-      if (queue.turns.length === 0) this.#close(id, queue);
+      channel?.close();
+      if (channel) this.#channelCount -= 1;
     }
   }
 
@@ -60,7 +133,7 @@ class Locks {
    * one follows in time.
    * @param {{ id: string, token: string }} lock Its id changes with the session's.
    */
-  keep(lock) {
+  #keep(lock) {
     let renewals = 0;
     const renew = () => {
       renewals += 1;
@@ -69,78 +142,6 @@ class Locks {
     };
     const timer = /** @type {any} */ (setInterval(renew, RENEWAL_MILLISECONDS)).unref();
     return () => clearInterval(timer);
-  }
-
-  /**
-   * Never fails: the channel logs the error, and the lock expires by its TTL.
-   * @type {(id: string, token: string) => Promise<void>}
-   */
-  async release(id, token) { await this.#client.unlock(id, token).catch(() => {}); }
-
-  /** @type {(id: string, wait: number, queue: Queue, turn: Turn, reader: Reader) => Promise<Grant>} */
-  async #wait(id, wait, queue, turn, { read, willWait }) {
-    // The daemon must reply before the connection times out.
-    const attempt = Math.min(ATTEMPT_MILLISECONDS_MAX, 0.6 * this.#client.channel.timeoutMilliseconds);
-    let deadline = performance.now() + wait;
-    /** @type {number | undefined} */
-    let outageEnd = performance.now() + attempt;
-    let isWaiting = wait > 0 && queue.turns[0] !== turn;
-    if (isWaiting) await willWait();
-    for (;;) {
-      try {
-        if (!isWaiting) return await this.#client.lockAndGet(id, { ttl: TTL_MILLISECONDS }, read);
-        return await this.#attempt(id, queue, turn, Math.min(deadline, outageEnd ?? performance.now() + attempt));
-      } catch (error) {
-        const now = performance.now();
-        if (hasCode(error, 'NOMASTER', 'UNCERTAIN', 'UNREPLICATED') && now < (outageEnd ?? Infinity)) {
-          outageEnd ??= now + attempt;
-          // A failover delays the holder too, so it does not count toward the wait.
-          deadline = now + Math.max(wait, FAILOVER_POLL_MILLISECONDS);
-        } else if (hasCode(error, 'LOCKBUSY') && now < deadline) {
-          outageEnd = undefined;
-        } else {
-          throw error;
-        }
-      }
-      if (!isWaiting) await willWait();
-      isWaiting = true;
-    }
-  }
-
-  /**
-   * A request whose turn has not come by `end` asks anyway, which tells a busy lock from a failover.
-   * @type {(id: string, queue: Queue, turn: Turn, end: number) => Promise<Grant>}
-   */
-  async #attempt(id, queue, turn, end) {
-    const left = () => Math.max(0, Math.ceil(end - performance.now()));
-    const isFirst = queue.turns[0] === turn;
-    if (!isFirst) {
-      let timer;
-      await Promise.race([turn.reached, new Promise((resolve) => { timer = setTimeout(resolve, left() + 1); })]);
-      clearTimeout(timer);
-    }
-    const channel = queue.turns[0] === turn ? this.#channelOf(queue) : undefined;
-    if (!channel && isFirst) await sleep(Math.min(left(), POLL_MILLISECONDS * (0.5 + Math.random() / 2)));
-    return this.#client.lock(id, { ttl: TTL_MILLISECONDS, wait: channel && left() }, channel);
-  }
-
-  /**
-   * Without a channel, as with the app's own client, the waiter polls.
-   * @param {Queue} queue
-   */
-  #channelOf(queue) {
-    if (!queue.channel && this.#channelCount < CHANNELS_MAX) {
-      queue.channel = this.#client.channel.dedicated();
-      if (queue.channel) this.#channelCount += 1;
-    }
-    return queue.channel;
-  }
-
-  /** @type {(id: string, queue: Queue) => void} */
-  #close(id, { channel }) {
-    this.#queues.delete(id);
-    channel?.close();
-    if (channel) this.#channelCount -= 1;
   }
 }
 

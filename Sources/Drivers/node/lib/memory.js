@@ -20,7 +20,10 @@ const { merge } = require('./data');
 /** @typedef {Record<string, string[] | undefined>} Options */
 
 /** @type {Record<string, number>} */
-const VALUE_COUNTS = { ANYIP: 0, REASON: 0, NOTOUCH: 0, FULL: 0, LOGIN: 0, GET: 0, UNLOCK: 0, BIND: 2, LIMIT: 2 };
+const VALUE_COUNTS = {
+  ANYIP: 0, REASON: 0, NOTOUCH: 0, FULL: 0, LOGIN: 0, OPEN: 0, UNLOCK: 0, NOWAIT: 0, CHECK: 0, DRYRUN: 0, BIND: 2, LIMIT: 2,
+};
+const TURN_MILLISECONDS = 1000;
 const TOMBSTONE_MILLISECONDS = 60_000;
 
 /** @param {string[]} words */
@@ -37,6 +40,19 @@ function parseOptions(words) {
 /** @param {Entry} entry */
 const timeLeft = (entry) => Math.min(entry.seen + entry.idle, entry.deadline) - Date.now();
 const randomToken = () => crypto.randomBytes(12).toString('hex');
+
+/**
+ * Throws if both requests have changed a key, unless they agree on a string, a boolean or a removal.
+ * @type {(mine: string, base: string, theirs: string, exempt: string[]) => void}
+ */
+function refuseOverlap(mine, base, theirs, exempt) {
+  const all = [base, mine, theirs].map((text) => new Map(Object.entries(JSON.parse(text))));
+  for (const key of [...all[0].keys(), ...all[1].keys()]) {
+    const [before, own, other] = all.map((each) => JSON.stringify(each.get(key)));
+    if (own === before || other === before || exempt.includes(key) || (own === other && !/^[-\d[{]/.test(own))) continue;
+    throw new Error(`LOCKBUSY another request has also changed the key ${JSON.stringify(key)}; nothing was written`);
+  }
+}
 
 /** The `memory://` backend: the session commands that this package sends, within one process. */
 class MemoryBackend {
@@ -69,9 +85,9 @@ class MemoryBackend {
       case 'SESSION.LOGOUTALL': return this.#logOutAll(first, rest[1]);
       case 'SESSION.STATS': return [this.#live().length];
       case 'SESSION.LOGIN': return ['ok', 0, 'fail', this.#countFailure(first)];
-      case 'SESSION.LOCK': return this.#lock(first, parseOptions(rest));
+      case 'SESSION.LOCK': return this.#get(first, parseOptions(rest));
       case 'SESSION.EXTEND': return this.#extend(first, rest[0], Number(rest[1]));
-      case 'SESSION.UNLOCK': return Number(this.#locks.get(first)?.token === rest[0] && this.#locks.delete(first));
+      case 'SESSION.UNLOCK': return Number(this.#unlock(rest[0]));
       // There is no previous store to migrate from.
       case 'GET': case 'DEL': return null;
       default: throw new Error(`ERR memory:// does not implement ${name}`);
@@ -145,12 +161,15 @@ class MemoryBackend {
   #get(id, options) {
     const e = this.#find(id, options);
     if (!options.NOTOUCH) this.#apply(e, options);
+    if (options.TTL || options.TURN) {
+      const token = this.#lock(options.TURN ? `turn ${id}` : id, Number(options.TTL ?? TURN_MILLISECONDS));
+      return [e.data, e.version, e.user, timeLeft(e), null, 0, token, 0];
+    }
     return [e.data, e.version, e.user, timeLeft(e), null, e.created, e.seen, e.deadline, null, e.ip, e.meta, e.handle];
   }
 
-  /** @type {(id: string, entry: Entry, options: Options) => boolean} */
-  #hasConflict(id, entry, { VERSION, TOKEN, MERGE }) {
-    if (TOKEN && this.#locks.get(id)?.token !== TOKEN[0]) throw new Error('LOCKLOST the lock has expired');
+  /** @type {(entry: Entry, options: Options) => boolean} */
+  #hasConflict(entry, { VERSION, MERGE }) {
     const hasConflict = VERSION !== undefined && Number(VERSION[0]) !== entry.version;
     if (hasConflict && !MERGE) throw new Error(`CONFLICT ${entry.version} is the current version`);
     return hasConflict;
@@ -158,18 +177,25 @@ class MemoryBackend {
 
   /** @type {(id: string, data: string, options: Options) => number} */
   #set(id, data, options) {
+    const isChecked = options.CHECK && options.TOKEN?.[0] !== (this.#locks.get(id)?.token ?? '');
+    if (isChecked && this.#tombstones.get(id)?.reason === 'regenerated') {
+      throw new Error('LOCKBUSY another request has given the session a new ID; nothing was written');
+    }
     const entry = this.#find(id);
-    const base = this.#hasConflict(id, entry, options) && options.MERGE?.[0];
+    if (isChecked && options.WAIT) this.#requireFree(id);
+    const base = this.#hasConflict(entry, options) && options.MERGE?.[0];
+    if (base && isChecked) refuseOverlap(data, base, entry.data, JSON.parse(`${options.LASTWINS}`));
+    if (options.DRYRUN) return entry.version;
     entry.data = base ? merge(data, base, entry.data) : data;
     entry.version += 1;
-    if (options.UNLOCK) this.#locks.delete(id);
+    if (options.UNLOCK) this.#unlock(options.TOKEN?.[0]);
     return this.#apply(entry, {}).version;
   }
 
   /** @type {(id: string, options: Options) => unknown} */
   #regenerate(id, options) {
     const entry = this.#find(id, options);
-    this.#hasConflict(id, entry, options);
+    this.#hasConflict(entry, options);
     const changes = options.DATA && { data: options.DATA[0], version: entry.version + 1 };
     const successor = this.#insert({ ...entry, ...changes }, options, id);
     this.#revoke([id], 'regenerated');
@@ -197,13 +223,21 @@ class MemoryBackend {
     return [ids.length, 'confirmed'];
   }
 
-  /** @type {(id: string, options: Options) => unknown} */
-  #lock(id, { TTL }) {
-    if ((this.#locks.get(id)?.until ?? 0) > Date.now()) throw new Error('LOCKBUSY the session is locked');
-    const token = randomToken();
-    this.#locks.set(id, { token, until: Date.now() + Number(TTL?.[0]) });
-    return [token];
+  /** @param {string} name */
+  #requireFree(name) {
+    if ((this.#locks.get(name)?.until ?? 0) > Date.now()) throw new Error('LOCKBUSY the lock is held by another request');
   }
+
+  /** @type {(name: string, milliseconds: number) => string} */
+  #lock(name, milliseconds) {
+    this.#requireFree(name);
+    const token = randomToken();
+    this.#locks.set(name, { token, until: Date.now() + milliseconds });
+    return token;
+  }
+
+  /** @param {string} [token] */
+  #unlock(token) { return [...this.#locks].some(([name, lock]) => lock.token === token && this.#locks.delete(name)); }
 
   /** @type {(id: string, token: string, milliseconds: number) => number} */
   #extend(id, token, milliseconds) {

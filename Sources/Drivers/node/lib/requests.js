@@ -2,8 +2,6 @@
 'use strict';
 const { guardCookie, makePrivate } = require('./cookies');
 const { dataKeys } = require('./data');
-const { readOptions } = require('./lifecycle');
-const { Locks } = require('./locks');
 const { holdOutput } = require('./output');
 const { Snapshot } = require('./snapshot');
 
@@ -13,7 +11,6 @@ const { Snapshot } = require('./snapshot');
 class Requests {
   #client;
   #lifecycle;
-  #locks;
   #settings;
   /** @type {Map<string, Visit>} Open requests by the id that `regenerate()` gave them, which may not be stored yet. */
   regenerated = new Map();
@@ -26,31 +23,16 @@ class Requests {
   constructor(client, lifecycle, settings) {
     this.#client = client;
     this.#lifecycle = lifecycle;
-    this.#locks = new Locks(client);
     this.#settings = settings;
   }
 
-  /** @type {(id: string, visit?: Visit, retries?: boolean) => Promise<import('./data').Data | undefined>} */
-  async load(id, visit, retries = true) {
+  /** @type {(id: string, visit?: Visit) => Promise<import('./data').Data | undefined>} */
+  async load(id, visit) {
     if (!visit || visit.isWatched || visit.isSocket) return this.#reload(id, visit);
-    const { locks = this.#settings.lock, waitSeconds = this.#settings.lockWaitSeconds } = visit.lockPolicy ?? {};
-    visit.expectsLock = Boolean(locks || this.#settings.lock);
-    if (!locks) return this.#reload(id, visit);
-    let former;
-    const { token, stored } = await this.#locks.acquire(id, waitSeconds, {
-      read: readOptions(visit),
-      willWait: async () => { former = await this.#client.get(id, { ip: visit.ip, notouch: true }); },
-    });
-    visit.lock = token ? { id, token } : undefined;
-    visit.stopRenewal = visit.lock && this.#locks.keep(visit.lock);
     let session;
     try {
-      session = await this.#lifecycle.load(id, visit, { former, granted: stored });
-      const snapshot = session && Snapshot.of(session, id);
-      if (snapshot?.hasFormerData) await this.unlock(visit);
-      // A session that was adopted just now had no lock to take.
-      const needsLock = !token && retries && snapshot?.isStored && !snapshot.hasFormerData;
-      return needsLock ? await this.load(id, visit, false) : session;
+      session = await this.#lifecycle.load(id, visit, { isOpening: true, open: this.regenerated.get(id)?.snapshot });
+      return session;
     } finally {
       if (!session) await this.unlock(visit);
       else if (visit.isClosed) await this.close(visit);
@@ -73,10 +55,7 @@ class Requests {
   }
 
   /** @param {Visit} visit */
-  async unlock(visit) {
-    const lock = visit.forgetLock();
-    if (lock) await this.#locks.release(lock.id, lock.token);
-  }
+  unlock(visit) { return this.#lifecycle.locks.release(visit); }
 
   /**
    * A handler continues after its browser has left, and releases the lock when it responds. Because some never respond

@@ -20,6 +20,11 @@ const positive = ['a positive number', (value) => Number(value) > 0 && Number.is
 /** @param {unknown} value */
 const isWait = (value) => typeof value === 'number' && value >= 0 && value <= 3600;
 
+/** @param {unknown} value */
+const isStrings = (value) => Array.isArray(value) && value.every((each) => typeof each === 'string');
+/** @param {string} text */
+const isPath = (text) => text.startsWith('/');
+
 /**
  * A later date would keep the fallback in use after the daemon has forgotten the first logouts.
  * @param {any} value
@@ -43,6 +48,8 @@ const RULES = {
   days: positive,
   lock: ofType('boolean'),
   lockWaitSeconds: ['a number from 0 to 3600', isWait],
+  lockPaths: ['an array of paths that start with /', (value) => isStrings(value) && value.every(isPath)],
+  lastWriteWins: ['an array of session keys', isStrings],
   limit: ['an integer from 1 to 10000', (value) => Number.isInteger(value) && value >= 1 && value <= 10_000],
   limitPolicy: oneOf('evict', 'reject'),
   bind: oneOf('off', 'report', 'enforce'),
@@ -76,6 +83,9 @@ function settingsFrom(options) {
   if (rest.userKey && rest.userFrom) throw new TypeError('holdfast-sessions: set either userKey or userFrom, not both');
   return {
     url: rest.client ? undefined : '/run/holdfast/holdfast.sock',
+    lockWaitSeconds: 5,
+    lockPaths: /** @type {string[]} */ ([]),
+    lastWriteWins: /** @type {string[]} */ ([]),
     limitPolicy: 'evict',
     bind: 'off',
     userFrom: userUnder(rest.userKey),

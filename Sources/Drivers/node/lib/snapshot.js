@@ -32,7 +32,7 @@ class Snapshot {
   isGone = false;
   /** The id was already superseded at the request's first read, so `regenerate()` may start an anonymous session. */
   wasSuperseded = false;
-  /** The data is from before the wait for the lock, during which another request changed the id. */
+  /** The data is from before the wait for the lock or turn, during which another request changed the id. */
   hasFormerData = false;
   /** The request has moved on to another session object, or has given up saving this one. */
   isRetired = false;

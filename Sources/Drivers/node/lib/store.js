@@ -370,7 +370,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
   #adopt(request, snapshot) {
     const visit = Visit.of(request);
     const { session } = request;
-    if (request.res && !visit.options && (this.#settings.lock || visit.lockPolicy || this.#settings.bind !== 'off')) {
+    const { lock, lockPaths, bind } = this.#settings;
+    if (request.res && !visit.options && (lock || lockPaths.length > 0 || visit.lockPolicy || bind !== 'off')) {
       throw new TypeError('holdfast-sessions: the options lock and bind require store.middleware(), not session()');
     }
     // A request that reloads its session may have seen the data before.

@@ -21,14 +21,12 @@ class Visit {
   superseded;
   /** @type {import('./snapshot').Snapshot | undefined} The last stored session that `generate()` has replaced. */
   replaced;
-  /** @type {{ id: string, token: string } | undefined} */
+  /** @type {{ id: string, token: string, isExclusive: boolean } | undefined} The lock, or else the turn. */
   lock;
   /** @type {(() => void) | undefined} */
   stopRenewal;
   /** @type {{ locks: boolean, waitSeconds?: number } | undefined} The route's own choice. */
   lockPolicy;
-  /** The request should hold the lock, so without it, a save must not overwrite another change. */
-  expectsLock = false;
   /** @type {any} The Express app whose `trust proxy` setting applies if Express does not handle the request. */
   app;
   /** The request belongs to a WebSocket or to Socket.IO, so its response does not mark the end of its work. */
@@ -66,6 +64,15 @@ class Visit {
     const [address] = `${request.ip ?? forwarded() ?? request.socket?.remoteAddress}`.split('%');
     return net.isIP(address) ? address : undefined;
   }
+
+  /** @returns {string} */
+  get path() { return `${this.request.originalUrl ?? this.request.url ?? ''}`.split('?', 1)[0]; }
+
+  /** The session is read before Express routes the request, so turns go by the path. */
+  get route() { return `${this.request.method} ${this.path}`; }
+
+  /** The route for a log. A path could hold a secret. */
+  get label() { return `${this.request.method} ${this.request.route?.path ?? ''}`.trim(); }
 
   /** Whether the session is certain to be saved before the response. */
   get savesLater() { return this.isWatched && !this.isSocket && !this.response.headersSent; }

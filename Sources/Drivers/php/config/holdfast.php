@@ -12,6 +12,7 @@ return [
     // No longer a setting. It is read so that an app that still has the variable does not start.
     'namespace_since' => env('HOLDFAST_NAMESPACE_SINCE'),
     'password' => env('HOLDFAST_PASSWORD'),
+    'lock' => env('HOLDFAST_LOCK'),
     'lock_wait' => env('HOLDFAST_LOCK_WAIT'),
     'migrate' => env('HOLDFAST_MIGRATE'),
 ];

@@ -20,7 +20,7 @@ final class Changes
      * @param array<mixed> $before
      * @param array<mixed> $after
      */
-    public function __construct(array $before, array $after)
+    public function __construct(private array $before, array $after)
     {
         $this->removed = array_diff_key($before, $after);
         $this->set = array_filter(
@@ -40,31 +40,42 @@ final class Changes
         return array_replace(array_diff_key($values, $this->removed), $this->set);
     }
 
-    /**
-     * Whether `$mine` and `$theirs` have both changed a key of `$base`. Equal results count too: two increments have
-     * them, and only one would be stored.
-     *
-     * @param array<mixed> $mine
-     * @param array<mixed> $base
-     * @param array<mixed> $theirs
-     * @param ?Closure(string, bool): bool $isRoutine Whether the framework makes the same change to this key in any
-     *     request. The second argument is true for a removal.
-     */
-    public static function overlap(array $mine, array $base, array $theirs, ?Closure $isRoutine = null): bool
+    /** @param Closure(string, bool): bool $isExempt Gets each key, and whether it was removed. */
+    public function without(Closure $isExempt): self
     {
-        [$own, $other] = [new self($base, $mine), new self($base, $theirs)];
-        foreach (array_intersect_key($own->set + $own->removed, $other->set + $other->removed) as $key => $_) {
-            if ($isRoutine === null || !$isRoutine((string) $key, array_key_exists($key, $own->removed))) {
-                return true;
-            }
-        }
-        return $own->conflictsWith($other);
+        $rest = clone $this;
+        $rest->set = array_filter($this->set, fn ($key): bool => !$isExempt("$key", false), ARRAY_FILTER_USE_KEY);
+        $rest->removed = array_filter($this->removed, fn ($key): bool => !$isExempt("$key", true), ARRAY_FILTER_USE_KEY);
+        return $rest;
     }
 
-    /** Whether both have changed a key, with different results. */
-    public function conflictsWith(self $other): bool
+    /** Whether any change does more than refresh a time. */
+    public function exceedRefreshes(): bool
     {
-        return array_intersect_key($this->removed, $other->set) || array_intersect_key($this->set, $other->removed)
-            || array_intersect_key((new self($other->set, $this->set))->set, $other->set);
+        return $this->removed !== [] || array_filter(array_keys($this->set), fn ($key) => !$this->refreshes($key));
+    }
+
+    /**
+     * Returns a key for which saving these changes would lose the other request's. Equal numbers and lists count too:
+     * two increments have them.
+     *
+     * @param bool $hasLostLock The request relied on running alone, so any equal value counts.
+     */
+    public function conflict(self $other, bool $hasLostLock): ?string
+    {
+        foreach (array_keys(array_intersect_key($this->set + $this->removed, $other->set + $other->removed)) as $key) {
+            [$mine, $theirs] = [$this->set[$key] ?? null, $other->set[$key] ?? null];
+            $mayCount = $hasLostLock || !(is_string($mine) || is_bool($mine) || $mine === null || $mine === []);
+            $isRefresh = $this->refreshes($key) && $other->refreshes($key) && CurrentTime::isRefresh($theirs, $mine);
+            if (($mayCount || $mine !== $theirs) && !$isRefresh) {
+                return (string) $key;
+            }
+        }
+        return null;
+    }
+
+    private function refreshes(int|string $key): bool
+    {
+        return isset($this->set[$key]) && CurrentTime::isRefresh($this->before[$key] ?? null, $this->set[$key]);
     }
 }

@@ -12,6 +12,6 @@ interface MergingFormat extends Format
     /** Applies the difference between `$base` and `$mine` to `$theirs`. Returns null if that is not possible. */
     public function merge(string $mine, string $base, string $theirs): ?string;
 
-    /** Whether both have changed a key, also to the same value, apart from the framework's own bookkeeping. */
-    public function overwrites(string $mine, string $base, string $theirs): bool;
+    /** The difference between `$base` and `$data`, apart from the framework's own bookkeeping. Null if unreadable. */
+    public function appChanges(string $data, string $base): ?Changes;
 }

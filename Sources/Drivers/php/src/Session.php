@@ -52,7 +52,7 @@ final class Session
     private bool $wasSuperseded = false;
     /** Whether a later read found the session gone, so that a login missing from the data is not a logout. */
     private bool $wasLostAtRead = false;
-    /** Whether the data is from before the wait for the lock, during which another request changed the id. */
+    /** Whether the data is from before the wait, during which another request changed the id. */
     private bool $hasFormerData = false;
     /** A guest's former data after a rotation. A save then stores the request's own changes as a new session. */
     private ?string $guestData = null;
@@ -138,19 +138,13 @@ final class Session
             return null;
         }
         return $this->attempt(function () use ($id): ?array {
-            $former = null;
-            $willWait = function () use ($id, &$former): void {
-                $former = $this->backend->get($id, $this->visitor->ip, false);
-            };
-            $reader = $this->ignoresBinding ? null : $this->visitor;
-            $record = ($this->isLookup ? null : $this->lock->acquire($id, $reader, $willWait)) ?? $this->read($id);
-            if ($record === Backend::SUPERSEDED && $former instanceof Record) {
-                [$record, $this->hasFormerData] = [$former, true];
-                $this->release();
-            }
+            $open = fn (): Record|string
+                => $this->isLookup ? $this->read($id) : $this->lock->open($id, $this->visitor->ip);
+            $record = $open();
             if ($record === Backend::UNKNOWN && $this->adoption()->adopt($id)) {
-                $record = $this->read($id);
+                $record = $open();
             }
+            $this->hasFormerData = $record instanceof Record && $record->isFormer;
             $values = $this->accept($id, $record, self::REREADS_MAX);
             if (is_array($values)) {
                 return $values;
@@ -173,11 +167,10 @@ final class Session
             } elseif ($this->id === null) {
                 $this->isEnded || $this->create($newId, $data, $this->options());
             } elseif ($this->hasFormerData) {
-                if ($data !== $this->data) {
-                    $this->settings->log("a request's changes were not stored, because its id changed as it waited.");
-                }
+                $isLost = $data !== $this->data && $this->writer->isChange($data, $this->data);
                 // A framework that always sends its cookie must not send this id.
                 $this->forget(true);
+                $isLost && $this->writer->fail('LOCKBUSY another request has given the session a new ID');
             } elseif ($data !== $this->data) {
                 $this->update($data);
             }
@@ -290,7 +283,7 @@ final class Session
         $this->attempt(function (): void {
             if ($this->hasFormerData && $this->anyUser() !== null) {
                 $this->forget(true);
-                $this->lock->fail(new SessionBusyException('LOCKBUSY the session was not ended, as its id changed'));
+                $this->writer->fail('LOCKBUSY the session was not ended, as its id changed');
             }
             if ($this->id !== null) {
                 $this->backend->destroy($this->id);
@@ -370,10 +363,9 @@ final class Session
         return new Adoption($this->backend, $this->settings, $this->format, $options);
     }
 
-    private function startFrom(int $version, bool $isCreated): void
+    private function startFrom(int $version): void
     {
-        $this->writer->isOnlyWriter = $isCreated;
-        [$this->writer->version, $this->writer->merges] = [$version, $this->lock->isExpected() || $this->alwaysMerges];
+        [$this->writer->version, $this->writer->merges] = [$version, $this->lock->isChecked() || $this->alwaysMerges];
     }
 
     /** @return array<mixed>|string The session's values, or the `Backend` constant that says why it is unusable. */
@@ -411,7 +403,7 @@ final class Session
             $this->settings->log("a session that is bound to another address was used from {$this->visitor->ip}.");
         }
         [$this->id, $this->data, $this->user] = [$id, $record->data, $record->user];
-        $this->startFrom($record->version, false);
+        $this->startFrom($record->version);
         return $values;
     }
 
@@ -421,7 +413,7 @@ final class Session
         $this->isEnded = !$this->backend->create($id, $data, $options);
         if (!$this->isEnded) {
             [$this->id, $this->data, $this->guestData] = [$id, $data, null];
-            $this->startFrom(1, true);
+            $this->startFrom(1);
         }
         return !$this->isEnded;
     }
@@ -433,7 +425,13 @@ final class Session
             $this->backend->setTimeouts($this->id, $this->idle, null, $this->visitor->ip);
         }
         $read = fn (): Record|string => $this->read($this->id);
-        $isStored = $this->writer->write($this->id, $data, $this->data, $read, $this->isLookup);
+        try {
+            $isStored = $this->writer->write($this->id, $data, $this->data, $read);
+        } catch (SessionBusyException $error) {
+            // The error response must not replace the cookie of a concurrent login.
+            str_contains($error->getMessage(), ' a new ID') && $this->forget(true);
+            throw $error;
+        }
         $this->data = $data;
         $isStored || $this->forget(true);
     }

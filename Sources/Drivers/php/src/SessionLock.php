@@ -6,103 +6,105 @@ declare(strict_types=1);
 
 namespace Holdfast;
 
-use Closure;
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Record;
 use Holdfast\Exception\HoldfastException;
-use Holdfast\Exception\SessionBusyException;
-use Holdfast\Exception\UnavailableException;
 use WeakMap;
 
 /**
- * One request's lock. PHP has no timers, so the daemon renews it until it is released or its connection closes.
+ * One request's lock or turn. PHP has no timers, so the daemon renews a lock until it is released or its connection
+ * closes.
  *
  * @internal
  */
 final class SessionLock
 {
     private const RENEWAL_SECONDS = 3600;
-    private const ATTEMPT_SECONDS = 15;
-    private const FAILOVER_POLL_SECONDS = 0.1;
 
     /** @var ?WeakMap<self, int|false> The locks that are held, each with the id of the process that took it. */
     private static ?WeakMap $held = null;
 
     /** A long-lived worker keeps its connection, so there an adapter sets this only if it sees every request end. */
     public bool $isRenewed;
-    /** Without `lock_wait`, the wait after which the request continues without the lock and relies on the version check. */
-    public int $waitSeconds = self::RENEWAL_SECONDS;
-    public bool $isEnabled;
     /** PHP closes its own session at the end of every request, and may write it after the shutdown functions. */
     public bool $isReleasedByPhp = false;
-    private ?float $limitSeconds;
-    private bool $isExpected;
+    /** Null takes a turn, and false neither that nor the lock. */
+    public ?bool $locks;
+    /** The route for a log. It has no path, which could hold a secret. */
+    public string $label = 'unknown';
+    private ?string $route = null;
+    private float $waitSeconds;
+    private bool $isChecked;
+    private bool $isExclusive = false;
     private ?string $token = null;
     private string $id = '';
 
     public function __construct(private Backend $backend, private Settings $settings)
     {
-        $this->isEnabled = $this->isExpected = $settings->lock;
-        $this->limitSeconds = $settings->lockWait;
+        $this->choose($settings->lock);
         $this->isRenewed = !in_array(PHP_SAPI, ['cli', 'frankenphp'], true);
     }
 
+    /** Names the request's route, and locks if the setting `lock_paths` has its path. */
+    public function serve(string $method, string $path, ?string $pattern): void
+    {
+        [$this->route, $this->label] = ["$method " . ($pattern ?? $path), trim("$method $pattern")];
+        if (array_filter($this->settings->lockPaths, static fn (string $each) => str_starts_with($path, $each))) {
+            $this->choose(true);
+        }
+    }
+
     /** Applies a route's own policy. Without a wait, the setting `lock_wait` applies. */
-    public function choose(bool $isEnabled, ?float $waitSeconds = null): void
+    public function choose(?bool $locks, ?float $waitSeconds = null): void
     {
-        [$this->isEnabled, $this->isExpected] = [$isEnabled, $isEnabled || $this->settings->lock];
-        $this->limitSeconds = $waitSeconds ?? $this->settings->lockWait;
+        [$this->locks, $this->isChecked] = [$locks, $locks || $this->settings->lock !== false];
+        $this->waitSeconds = $waitSeconds ?? $this->settings->lockWait;
     }
 
-    /** Whether the app or the route locks, so that a save without the lock must not overwrite another change. */
-    public function isExpected(): bool
+    /** Whether a save fails rather than overwrite another change. */
+    public function isChecked(): bool
     {
-        return $this->isExpected;
+        return $this->isChecked;
     }
 
-    /**
-     * @param Closure(): mixed $willWait Called once if the lock is not granted immediately.
-     * @return ?Record The session as read for `$reader`, if it came with the lock.
-     * @throws SessionBusyException if `lock_wait` has passed.
-     */
-    public function acquire(
-        #[\SensitiveParameter] string $id,
-        ?Visitor $reader,
-        #[\SensitiveParameter] Closure $willWait,
-    ): ?Record {
-        if (!$this->isEnabled || $this->holderInThisRequest($id) !== null) {
-            return null;
-        }
-        $reply = $this->request($id, $reader, $willWait, $record);
-        if (is_string($reply)) {
-            [$this->token, $this->id] = [$reply, $id];
-            $this->releaseAtShutdown();
-        } elseif ($reply === null && $this->limitSeconds !== null) {
-            $this->fail(new SessionBusyException("LOCKBUSY the session is still locked after $this->limitSeconds s"));
-        } elseif ($reply !== null && $reply->errorCode() !== 'UNREPLICATED') {
-            $this->fail(new UnavailableException($reply->getMessage()));
-        }
-        return $record;
-    }
-
-    /** Like `Backend::set()`. It may release the lock, so `release()` must follow. */
-    public function setAndRelease(#[\SensitiveParameter] string $id, string $data, ?int $version): ?int
+    /** Whether this request has taken the lock, although it may have lost it since. */
+    public function isExclusive(#[\SensitiveParameter] string $id): bool
     {
-        return $this->backend->set($id, $data, $version, $this->token);
+        return $this->holderInThisRequest($id)?->isExclusive ?? false;
     }
 
     /** Asks the daemon, because the lock of a stalled request expires unnoticed. */
     public function isHeld(#[\SensitiveParameter] string $id): bool
     {
-        $token = $this->holderInThisRequest($id)?->token;
-        return $token !== null && $this->backend->isLockHeld($id, $token);
+        return $this->isExclusive($id) && $this->backend->isLockHeld($id, $this->holderInThisRequest($id)->token);
     }
 
-    /** The adapters turn this exception into a 503, which frameworks do not log. */
-    public function fail(UnavailableException $error): void
+    /** Like `Backend::get()`, after the wait for the lock or the turn. */
+    public function open(#[\SensitiveParameter] string $id, ?string $ip): Record|string
     {
-        $this->settings->log('sessions are unavailable: ' . $error->getMessage());
-        throw $error;
+        if ($this->locks === false || $this->holderInThisRequest($id) !== null) {
+            return $this->backend->get($id, $ip);
+        }
+        $record = $this->locks
+            ? $this->backend->lock($id, $ip, $this->waitSeconds, $this->isRenewed ? self::RENEWAL_SECONDS : 0)
+            : $this->backend->takeTurn($id, $ip, $this->route ?? '');
+        if ($record instanceof Record && $record->token !== null) {
+            [$this->token, $this->id, $this->isExclusive] = [$record->token, $id, (bool) $this->locks];
+            $this->releaseAtShutdown();
+        }
+        return $record;
+    }
+
+    /**
+     * Like `Backend::set()`. It may release the lock, so `release()` must follow.
+     *
+     * @param bool $isChange Whether the write must wait for another request's lock, and makes its route take turns.
+     */
+    public function setAndRelease(#[\SensitiveParameter] string $id, string $data, ?int $version, bool $isChange): ?int
+    {
+        $waits = $isChange && ($this->token !== null || !$this->isExclusive($id));
+        [$route, $wait] = [$isChange ? $this->route : null, $waits ? $this->waitSeconds : null];
+        return $this->backend->set($id, $data, $version, $this->token, $route, $wait);
     }
 
     /** The daemon moves the lock with its session. */
@@ -122,38 +124,7 @@ final class SessionLock
         }
     }
 
-    /** Returns the last reply of `Backend::lock()`. */
-    private function request(
-        #[\SensitiveParameter] string $id,
-        ?Visitor $reader,
-        #[\SensitiveParameter] Closure $willWait,
-        ?Record &$record,
-    ): string|HoldfastException|null {
-        // The daemon must reply before the connection times out.
-        $attempt = min(self::ATTEMPT_SECONDS, $this->settings->timeout * 0.6);
-        [$wait, $seconds] = [$this->limitSeconds ?? $this->waitSeconds, 0];
-        [$deadline, $outageEnd] = [self::now() + $wait, self::now() + $attempt];
-        $renewal = $this->isRenewed ? self::RENEWAL_SECONDS : 0;
-        while (!is_string($reply = $this->backend->lock($id, $seconds, $renewal, $reader, $record))) {
-            [$now, $reader] = [self::now(), null];
-            $outageEnd = $reply === null ? null : $outageEnd ?? $now + $attempt;
-            // A failover delays the holder too, so it does not count toward the wait.
-            $deadline = $reply === null ? $deadline : $now + max($wait, self::FAILOVER_POLL_SECONDS);
-            if ($now >= ($outageEnd ?? $deadline)) {
-                break;
-            }
-            $seconds > 0 || $willWait();
-            $seconds = max(0.001, min($deadline, $outageEnd ?? $now + $attempt) - self::now());
-        }
-        return $reply;
-    }
-
-    private static function now(): float
-    {
-        return hrtime(true) / 1e9;
-    }
-
-    /** A second session object for the same id would otherwise wait until the renewals end. */
+    /** A second session object for the same id would otherwise wait for its own request. */
     private function holderInThisRequest(#[\SensitiveParameter] string $id): ?self
     {
         foreach (self::$held ?? [] as $lock => $processId) {

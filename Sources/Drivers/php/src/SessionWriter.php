@@ -25,8 +25,6 @@ final class SessionWriter
     public int $version = 0;
     /** Whether concurrent changes are merged. Otherwise, a write replaces all data. */
     public bool $merges = false;
-    /** Whether this request has created the session, so that no other request knows its id. */
-    public bool $isOnlyWriter = false;
 
     public function __construct(
         private Backend $backend,
@@ -40,59 +38,68 @@ final class SessionWriter
      * Returns false if the session is gone. A successful write may release the lock.
      *
      * @param Closure(): (Record|string) $read
-     * @param bool $isLookup A lookup takes no lock, so its write wins as in an app that does not lock.
      */
     public function write(
         #[\SensitiveParameter] string $id,
         string $data,
         string $base,
         #[\SensitiveParameter] Closure $read,
-        bool $isLookup,
     ): bool {
         [$merged, $version] = [$data, $this->merges ? $this->version : null];
+        // Examining the data would only slow down a lock's holder.
+        $isChange = $this->lock->isExclusive($id) || $this->isChange($data, $base);
         for ($attempt = 0;; $attempt++) {
             try {
-                $newVersion = $this->lock->setAndRelease($id, $merged, $version);
-                $version === null && $newVersion > $this->version + 1 && $this->logConflict();
+                $newVersion = $this->lock->setAndRelease($id, $merged, $version, $isChange);
                 $this->version = $attempt === 0 ? max($this->version, $newVersion ?? 0) : $this->version;
                 return $newVersion !== null;
             } catch (HoldfastException $error) {
-                $error->errorCode() === 'CONFLICT' && $attempt < self::MERGES_MAX || throw $error;
+                $error->errorCode() === 'CONFLICT' || throw $error;
             }
             $record = $read();
             if (!$record instanceof Record) {
+                // If the id was replaced, the next attempt gets the error for that.
+                $record === Backend::SUPERSEDED && $this->lock->setAndRelease($id, $merged, $version, $isChange);
                 return false;
             }
-            // A write without a token conflicts with its own retry, which looks like another request's equal write.
-            if ($record->data === $merged && ($this->isOnlyWriter || !$this->lacksLock($id, $isLookup))) {
-                return true;
-            }
             $format = $this->format instanceof MergingFormat ? $this->format : throw $error;
+            $this->check($id, $data, $base, $record->data);
             [$merged, $version] = [$format->merge($data, $base, $record->data), $record->version];
-            $merged ?? $this->lock->fail(new SessionBusyException($error->getMessage()));
-            if (!$format->overwrites($data, $base, $record->data)) {
-                continue;
-            }
-            if ($this->lacksLock($id, $isLookup)) {
-                $this->lock->fail(new SessionBusyException(
-                    'LOCKBUSY another request changed the same session key while this one had no lock'
-                ));
-            }
-            $this->logConflict();
+            $merged !== null && $attempt < self::MERGES_MAX || $this->fail($error->getMessage());
         }
     }
 
-    private function lacksLock(#[\SensitiveParameter] string $id, bool $isLookup): bool
+    /** Whether the request must fail if this data cannot be stored. */
+    public function isChange(string $data, string $base): bool
     {
-        return !$isLookup && $this->lock->isExpected() && !$this->lock->isHeld($id);
+        return $this->lock->isChecked() && ($this->changes($data, $base)?->exceedRefreshes() ?? true);
     }
 
-    private function logConflict(): void
+    /** The adapters turn this exception into a 503, which frameworks do not log. */
+    public function fail(string $message): void
     {
-        $this->settings->logDaily(
-            'two requests had a conflict over one session, and the earlier change was overwritten. '
-            . 'Set "lock", and lock wherever the session changes.',
-            $_SERVER['DOCUMENT_ROOT'] ?? ''
+        $this->settings->log("a session was not saved: $message");
+        throw new SessionBusyException($message);
+    }
+
+    /** A lock's holder may have had effects outside the session, so it overwrites instead of failing. */
+    private function check(#[\SensitiveParameter] string $id, string $mine, string $base, string $theirs): void
+    {
+        if (!$this->lock->isChecked() || $this->lock->isHeld($id)) {
+            return;
+        }
+        $other = $this->changes($theirs, $base);
+        $key = $other === null ? null : $this->changes($mine, $base)?->conflict($other, $this->lock->isExclusive($id));
+        $key === null || $this->fail(
+            'LOCKBUSY another request has also changed the key ' . json_encode($key, JSON_INVALID_UTF8_SUBSTITUTE)
+            . ". Route: {$this->lock->label}. Lock the route, or list the key in \"last_write_wins\"."
         );
+    }
+
+    private function changes(string $data, string $base): ?Changes
+    {
+        $exempt = [Session::LIFETIME_KEY, LinkedLogins::KEY, ...$this->settings->lastWriteWins];
+        $changes = $this->format instanceof MergingFormat ? $this->format->appChanges($data, $base) : null;
+        return $changes?->without(static fn (string $key): bool => in_array($key, $exempt, true));
     }
 }

@@ -19,9 +19,14 @@ final class Settings
     public ?string $password = null;
     public float $timeout = 25.0;
     public int $protocol = 2;
-    public bool $lock = true;
-    /** In seconds. Null means that a request waits for a long time, and then continues without the lock. */
-    public ?float $lockWait = null;
+    /** Null means that requests take turns, except in plain PHP, which locks. */
+    public ?bool $lock = null;
+    /** In seconds. */
+    public float $lockWait = 5.0;
+    /** @var list<string> */
+    public array $lockPaths = [];
+    /** @var list<string> */
+    public array $lastWriteWins = [];
     public ?int $idle = null;
     public ?int $absolute = null;
     public ?int $limit = null;
@@ -146,6 +151,7 @@ final class Settings
             ['options' => ['min_range' => $min, 'max_range' => $max], 'flags' => FILTER_NULL_ON_FAILURE]
         );
         $choice = fn (string ...$choices): ?string => in_array($value, $choices, true) ? $value : null;
+        $strings = is_array($value) && array_filter($value, 'is_string') === $value ? array_values($value) : null;
         [$parsed, $expected] = match ($name) {
             'url', 'password', 'migrate_prefix', 'client_ip', 'guard'
                 => [is_string($value) ? $value : null, 'a string'],
@@ -172,10 +178,12 @@ final class Settings
             'migrate_database' => [$integer(0, PHP_INT_MAX), 'a database number'],
             'limit_policy' => [$choice('evict', 'reject'), '"evict" or "reject"'],
             'bind' => [$choice('off', 'report', 'enforce'), '"off", "report" or "enforce"'],
-            'remember_cookies' => [
-                is_array($value) && array_filter($value, 'is_string') === $value ? array_values($value) : null,
-                'a list of cookie names',
+            'remember_cookies' => [$strings, 'a list of cookie names'],
+            'lock_paths' => [
+                $strings !== null && !preg_grep('#^/#', $strings, PREG_GREP_INVERT) ? $strings : null,
+                'a list of paths that start with "/"',
             ],
+            'last_write_wins' => [$strings, 'a list of session keys'],
             'guest_ids' => [
                 is_array($value) && array_filter($value, 'is_scalar') === $value
                     ? array_map('strval', array_values($value))

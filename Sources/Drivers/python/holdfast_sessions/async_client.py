@@ -74,7 +74,7 @@ class AsyncClient:
             return await command.awaited
         arguments = namespaces.select(self.address.selector, command.arguments)
         if self.address.scheme == "memory":
-            if command.arguments[0] == "SESSION.LOCK":
+            if "WAIT" in command.arguments[2:]:
                 return await asyncio.to_thread(shared_memory.execute_command, *arguments)
             return shared_memory.execute_command(*arguments)
         return await self._send(command._replace(arguments=arguments))

@@ -16,6 +16,8 @@ UserKey = Union[str, Callable[[Mapping[str, Any]], object], Literal[False], None
 
 # Flask and Starlette keep the lifetime of a single session under this key, in seconds.
 LIFETIME_KEY = "_lifetime"
+# The last write wins for these. Django keeps its lifetime under the second one.
+BOOKKEEPING_KEYS = (LIFETIME_KEY, "_session_expiry")
 _MISSING = object()
 
 
@@ -99,15 +101,17 @@ class DataFormat:
     def changes(self, data: Data, base: Data) -> Data:
         return {key: value for key, value in data.items() if self._member(data, key) != self._member(base, key)}
 
-    def overlaps(self, data: Data, base: Data, stored: Data) -> bool:
-        """Returns whether `data` and `stored` have both changed one key of `base`, even to the same value."""
-        return any(self._member(base, key) not in (self._member(data, key), self._member(stored, key))
-                   for key in data.keys() | base.keys())
+    def changed_keys(self, data: Data, base: Data) -> list[str]:
+        return [key for key in {**base, **data} if self._member(data, key) != self._member(base, key)]
 
-    def overwrites(self, data: Data, base: Data, stored: Data) -> bool:
-        """Returns whether `data` and `stored` have changed one key of `base` in different ways."""
-        return any(len({self._member(each, key) for each in (data, base, stored)}) == 3
-                   for key in data.keys() | base.keys())
+    def overlap(self, data: Data, base: Data, stored: Data, exempt: Sequence[str]) -> str | None:
+        """Returns a key of `base` that both have changed, unless they agree on a string, a boolean or a removal."""
+        for key in self.changed_keys(data, base):
+            mine, theirs = self._member(data, key), self._member(stored, key)
+            is_agreed = mine == theirs and isinstance(data.get(key), (str, bool, type(None)))
+            if theirs != self._member(base, key) and key not in exempt and not is_agreed:
+                return key
+        return None
 
     def rebase(self, data: Data, base: Data, stored: Data) -> None:
         """Updates `data` with the changes from `base` to `stored`, except for keys that `data` has changed too."""

@@ -93,14 +93,15 @@ def visitor_of(request: HttpRequest | None) -> Visitor:
     return Visitor.from_request(meta.get("REMOTE_ADDR"), meta.get("HTTP_USER_AGENT"))
 
 
-def view_of(request: HttpRequest | None) -> object:
-    """Middleware can read the session before Django has resolved the URL."""
+def route_of(request: HttpRequest | None) -> tuple[object, str, str, str | None]:
+    """Returns the view, the method, the path and its pattern. Middleware runs before Django has resolved the URL."""
     match = getattr(request, "resolver_match", None)
     urlconf = getattr(request, "urlconf", getattr(settings, "ROOT_URLCONF", None))
     if match is None and request is not None and urlconf:
         with contextlib.suppress(Resolver404):
             match = resolve(request.path_info, urlconf)
-    return match and match.func
+    method, path = getattr(request, "method", None) or "", getattr(request, "path", "")
+    return (match.func, method, path, f"/{match.route}") if match else (None, method, path, None)
 
 
 def knows_all_visitors() -> bool:

@@ -22,4 +22,4 @@ def call(*words: Any) -> Any:
 
 
 def new_lock(options: Options, policy: Callable[[], LockPolicy]) -> SessionLock:
-    return SessionLock(django_settings.client(options).keep_alive, policy, options.timeout)
+    return SessionLock(django_settings.client(options).keep_alive, policy)

@@ -24,6 +24,8 @@ from .errors import error_page, is_outage
 from .headers import is_https, make_private
 from .visitor import Visitor
 
+_OWN_SESSION = "_holdfast_session"
+
 
 class _ErrorResponse(HttpResponse):
     """The driver's own page. Other middleware can change its headers before `process_response` gets it."""
@@ -60,6 +62,8 @@ class SessionMiddleware(DjangoMiddleware):
         if isinstance(session := request.session, SessionStore):
             session._request, session._state.is_lookup = request, False
             session.is_locking, session._may_lock = bool(session._state.options.lock), True
+            # A view can replace `request.session`, as SAML libraries do.
+            setattr(request, _OWN_SESSION, session)
 
     def process_exception(self, _: HttpRequest, exception: BaseException | None) -> HttpResponse | None:
         if page := error_page(exception):
@@ -67,6 +71,12 @@ class SessionMiddleware(DjangoMiddleware):
         return None
 
     def process_response(self, request: HttpRequest, response: HttpResponse) -> HttpResponse:
+        try:
+            return self._respond(request, response)
+        finally:
+            _release_lock(request)
+
+    def _respond(self, request: HttpRequest, response: HttpResponse) -> HttpResponse:
         if isinstance(response, _ErrorResponse):
             make_private(response.headers)
         session = getattr(request, "session", None)
@@ -88,13 +98,14 @@ class SessionMiddleware(DjangoMiddleware):
                 raise
             # An error response must carry a new id too, or the visitor would be logged out.
             response = page or response_for_exception(request, error)
-        finally:
-            session.release()
         self._update_cookies(request, session, response)
         return response
 
     def _save(self, request: HttpRequest, session: SessionStore, response: HttpResponse) -> None:
         session._state.is_last_save = True
+        if not session.accessed:
+            # Renewing the cookie needs neither the lock nor a turn.
+            session.release()
         if session.modified:
             session._skip_redundant_save()
         elif settings.SESSION_SAVE_EVERY_REQUEST:
@@ -151,5 +162,5 @@ def _serving(request: HttpRequest) -> contextlib.AbstractContextManager[None]:
 
 
 def _release_lock(request: HttpRequest) -> None:
-    if isinstance(session := getattr(request, "session", None), SessionStore):
+    if isinstance(session := getattr(request, _OWN_SESSION, None), SessionStore):
         session.release()

@@ -2,6 +2,7 @@
 """Django's session engine."""
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -39,7 +40,7 @@ class SessionStore(SessionBase):
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
         self.is_locking = False
-        # Whether a view's `session_lock` takes effect.
+        # Whether a read takes a turn, and a view's `session_lock` takes effect.
         self._may_lock = False
         #: The error of the last operation, if it failed.
         self.failure: redis.RedisError | None = None
@@ -47,8 +48,6 @@ class SessionStore(SessionBase):
         self._request: HttpRequest | None = None
         self._caller = caller = django_caller.current()
         self._state.is_lookup = caller is None or bool(session_key and not caller.has_sent(session_key))
-        # Also covers a request's other stores, and a session that is read after `release`.
-        self._state.expects_lock = caller is not None and self._state.options.lock
         if caller is None or self._state.is_lookup:
             self._state.trusts_lookups = django_caller.knows_all_visitors()
             self._state.viewer = self._viewer
@@ -104,9 +103,11 @@ class SessionStore(SessionBase):
             # Another attempt could make the request wait for another timeout.
             raise self.failure
         if (self.is_locking or self._may_lock) and not self._state.lock:
-            view, method = django_caller.view_of(self._request), getattr(self._request, "method", None)
-            policy = policy_of(view, method, self.is_locking, self._state.options)
-            self._state.lock = new_lock(self._state.options, lambda: policy)
+            options = self._state.options
+            if self.is_locking != bool(options.lock):
+                options = dataclasses.replace(options, lock=self.is_locking)
+            policy = policy_of(options, *django_caller.route_of(self._request))
+            self._state.lock = new_lock(options, lambda: policy)
         data = self._run(self._state.load())
         # A fixed expiry date must not slide with the idle timeout.
         if data.get(_EXPIRY_KEY) and self._idle_seconds(data) <= 0:
@@ -157,7 +158,7 @@ class SessionStore(SessionBase):
             self._run(self._state.delete(key))
 
     def release(self) -> None:
-        """Releases the session's lock early, so that its next request can start."""
+        """Releases the session's lock or turn early, so that its next request can start."""
         self.is_locking = self._may_lock = False
         if self._state.lock:
             run(self._state.release())

@@ -47,7 +47,7 @@ class _ResponseError(redis.ResponseError, SessionUnavailableError):
 
 
 class SessionBusyError(_ResponseError):
-    """Another request held the session's lock for too long, or changed the same key while this one had no lock."""
+    """Another request held the session's lock for too long, changed the same key, or replaced the id."""
 
 
 def raise_as_own(error: redis.RedisError) -> NoReturn:

@@ -202,7 +202,7 @@ class Lifecycle(SessionWriter):
             self._detach()
 
     def release(self) -> Operation[None]:
-        """Releases the lock. A later read, such as one in a streamed body, does not lock again."""
+        """Releases the lock or turn. A later read, such as one in a streamed body, takes neither."""
         lock, self.lock = self.lock, None
         if lock:
             yield from lock.release()

@@ -16,6 +16,8 @@ from typing import Any
 
 from redis import ResponseError
 
+from .data import DataFormat
+
 _TOMBSTONE_MILLISECONDS = 60_000
 _MARKER_MILLISECONDS = 30 * 86_400_000
 _EVENTS_MAX = 10_000
@@ -24,7 +26,11 @@ _FAILED_USERS_MAX = 50_000
 _DATA_BYTES_MAX = 512 << 10
 # How many values follow an option, if not one.
 _ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"ANYIP": 0, b"IFNOTREVOKED": 0, b"BIND": 2,
-          b"LIMIT": 2, b"NOWAIT": 0, b"GET": 0, b"UNLOCK": 0}
+          b"LIMIT": 2, b"NOWAIT": 0, b"OPEN": 0, b"UNLOCK": 0, b"CHECK": 0, b"DRYRUN": 0}
+_TURN_MILLISECONDS = 1000
+_TURN_WAIT_MILLISECONDS = 5000
+
+_JSON = DataFormat(lambda data: json.dumps(data).encode(), json.loads, lambda _: 0, False)
 
 _Options = dict[str, Any]
 
@@ -48,6 +54,8 @@ class _Session:
     handle: bytes = field(default_factory=lambda: secrets.token_hex(12).encode())
     lock_token: bytes | None = None
     lock_deadline: int = 0
+    turn_token: bytes | None = None
+    turn_deadline: int = 0
 
     @property
     def ttl(self) -> int:
@@ -158,6 +166,9 @@ class MemoryBackend:
         options = _parse(arguments)
         if "REASON" not in options and not self._find(session_id):
             return None
+        if "TURN" in options:
+            self._require(session_id).check_binding(options)
+            self._wait(session_id, "turn_deadline", _TURN_WAIT_MILLISECONDS)
         session = self._require(session_id)
         mismatch = session.check_binding(options)
         if "NOTOUCH" not in options:
@@ -165,12 +176,25 @@ class MemoryBackend:
         reply = [session.data, session.version, session.user, session.ttl, None]
         if "FULL" in options:
             reply += [session.created, session.seen, session.deadline, None, session.ip, session.meta, session.handle]
+        if "TURN" in options:
+            session.turn_token, session.turn_deadline = b"turn:" + secrets.token_hex(8).encode(), _now() + _TURN_MILLISECONDS
+            return [*reply, len(mismatch), session.turn_token, 0]
         return reply + mismatch
 
     def _on_session_set(self, session_id: bytes, data: bytes, *arguments: bytes) -> int:
-        options, session = _parse(arguments), self._require(session_id)
+        options = _parse(arguments)
+        is_change = "CHECK" in options and data != options["MERGE"]
+        if is_change and session_id in self._regenerated:
+            raise ResponseError("LOCKBUSY another request has given the session a new ID; nothing was written")
+        session = self._require(session_id)
+        is_holder = session.lock_token == options.get("TOKEN", b"")
+        if is_change and not is_holder and "WAIT" in options:
+            self._await_release(session_id, int(options["WAIT"]))
         if int(options.get("VERSION", session.version)) != session.version:
-            data = _merge(session, options.get("MERGE"), data)
+            is_checked = is_change and not is_holder
+            data = _merge(session, options.get("MERGE"), data, json.loads(options["LASTWINS"]) if is_checked else None)
+        if "DRYRUN" in options:
+            return session.version
         if data != session.data:
             session.data, session.version = _checked(data), session.version + 1
         session.touch({})
@@ -228,14 +252,25 @@ class MemoryBackend:
 
     def _on_session_lock(self, session_id: bytes, *arguments: bytes) -> list[Any]:
         options = _parse(arguments)
-        give_up = _now() + int(options.get("WAIT", 0))
-        while (session := self._require(session_id)).lock_deadline > (now := _now()):
+        self._await_release(session_id, int(options["WAIT"]))
+        session = self._require(session_id)
+        mismatch = session.check_binding(options)
+        session.touch(options)
+        session.lock_token, session.lock_deadline = secrets.token_hex(16).encode(), _now() + int(options["TTL"])
+        return [session.data, session.version, session.user, session.ttl, None, len(mismatch), session.lock_token, 0]
+
+    def _await_release(self, session_id: bytes, milliseconds: int) -> None:
+        if not self._wait(session_id, "lock_deadline", milliseconds):
+            raise ResponseError("LOCKBUSY the lock is held by another request")
+
+    def _wait(self, session_id: bytes, deadline: str, milliseconds: int) -> bool:
+        """Returns whether the session's deadline of this name has passed in time."""
+        give_up = _now() + milliseconds
+        while (end := getattr(self._require(session_id), deadline)) > (now := _now()):
             if now >= give_up:
-                raise ResponseError(f"LOCKBUSY {session.lock_deadline - now} ms until the lock expires")
-            self._changed.wait((min(give_up, session.lock_deadline) - now) / 1000)
-        session.lock_token = secrets.token_hex(16).encode()
-        session.lock_deadline = now + int(options.get("TTL", 30_000))
-        return [session.lock_token, session.version]
+                return False
+            self._changed.wait((min(give_up, end) - now) / 1000)
+        return True
 
     def _on_session_extend(self, session_id: bytes, token: bytes, milliseconds: bytes) -> int:
         session = self._find(session_id)
@@ -246,6 +281,8 @@ class MemoryBackend:
 
     def _on_session_unlock(self, session_id: bytes, token: bytes, *_: bytes) -> int:
         session = self._find(session_id)
+        if session and session.turn_token == token:
+            session.turn_deadline = 0
         if not session or session.lock_token != token:
             return 0
         session.lock_token, session.lock_deadline = None, 0
@@ -312,7 +349,8 @@ def _conflict(session: _Session) -> ResponseError:
     return ResponseError(f"CONFLICT {session.version} is the current version")
 
 
-def _merge(session: _Session, base: bytes | None, data: bytes) -> bytes:
+def _merge(session: _Session, base: bytes | None, data: bytes, exempt: list[str] | None) -> bytes:
+    """With `exempt`, any other key that both requests have changed is a conflict."""
     if session.data == base:
         return data
     try:
@@ -321,6 +359,8 @@ def _merge(session: _Session, base: bytes | None, data: bytes) -> bytes:
         raise _conflict(session) from None
     if not all(isinstance(value, dict) for value in objects):
         raise _conflict(session)
+    if exempt is not None and (key := _JSON.overlap(after, before, stored, exempt)) is not None:
+        raise ResponseError(f"LOCKBUSY another request has also changed the key {json.dumps(key)}; nothing was written")
     for key in before.keys() - after.keys():
         stored.pop(key, None)
     for key, value in after.items():

@@ -29,6 +29,8 @@ SETTING_NAMES = {
     "protocol": "HOLDFAST_PROTOCOL",
     "lock": "HOLDFAST_SESSION_LOCK",
     "lock_wait": "HOLDFAST_SESSION_LOCK_WAIT",
+    "lock_paths": "HOLDFAST_SESSION_LOCK_PATHS",
+    "last_write_wins": "HOLDFAST_SESSION_LAST_WRITE_WINS",
     "days": "HOLDFAST_SESSION_DAYS",
     "limit": "HOLDFAST_SESSION_LIMIT",
     "limit_policy": "HOLDFAST_SESSION_LIMIT_POLICY",
@@ -51,7 +53,7 @@ class Options:
     password: str | None = field(default=None, repr=False)
     timeout: float = 25
     protocol: int = 2
-    lock: bool = False
+    lock: bool | None = None
     days: float | None = None
     limit: int | None = None
     limit_policy: str = "evict"
@@ -64,9 +66,13 @@ class Options:
     # Read only to be rejected: ignoring it would log out the users whose sessions have not moved yet.
     namespace_since: object = None
     guest_ids: Sequence[object] | None = None
-    lock_wait: float | None = None
+    lock_wait: float = 5
+    lock_paths: Sequence[str] = ()
+    last_write_wins: Sequence[str] = ()
 
     def __post_init__(self) -> None:
+        object.__setattr__(self, "lock", None if self.lock is None else bool(self.lock))
+        object.__setattr__(self, "lock_wait", Options.lock_wait if self.lock_wait is None else self.lock_wait)
         _require("url", isinstance(self.url, (str, os.PathLike)) and self.url != "", "a socket path or a URL")
         _require("password", self.password is None or isinstance(self.password, str), "a string")
         _require("timeout", _is_positive(self.timeout), "a positive number of seconds")
@@ -77,9 +83,10 @@ class Options:
         _require("limit", is_limit, "None or an integer from 1 to 10000")
         _require("limit_policy", self.limit_policy in ("evict", "reject"), '"evict" or "reject"')
         _require("bind", self.bind in (None, "report", "enforce"), 'None, "report" or "enforce"')
-        names = self.remember_cookies
-        is_list = isinstance(names, (list, tuple)) and all(isinstance(name, str) for name in names)
-        _require("remember_cookies", is_list, "a list of cookie names")
+        _require("remember_cookies", _is_strings(self.remember_cookies), "a list of cookie names")
+        are_paths = _is_strings(self.lock_paths) and all(path.startswith("/") for path in self.lock_paths)
+        _require("lock_paths", are_paths, 'a list of paths that start with "/"')
+        _require("last_write_wins", _is_strings(self.last_write_wins), "a list of session keys")
         _require("guest_ids", self.guest_ids is None or isinstance(self.guest_ids, (list, tuple)), "a list of user ids")
         hook = self.invalidate_remember_tokens
         _require("invalidate_remember_tokens", hook is None or hook is False or callable(hook), "a function or False")
@@ -158,6 +165,10 @@ def _moment(value: object) -> datetime | None:
 
 def is_wait(value: object) -> bool:
     return value is None or (isinstance(value, (int, float)) and not isinstance(value, bool) and 0 <= value <= 3600)
+
+
+def _is_strings(value: object) -> bool:
+    return isinstance(value, (list, tuple)) and all(isinstance(each, str) for each in value)
 
 
 def _is_positive(value: object) -> bool:

@@ -33,7 +33,7 @@ class SessionReader(SessionState):
         data = self._format.decode(found[0]) if found else None
         if found and data is not None:
             self._note_read(found, data)
-            if found[5:] == [1] and not self.is_lookup:
+            if found[5:6] == [1] and not self.is_lookup:
                 logger.warning("A session of user %r was used from %s, not from the address of its login.",
                                self.user, self.visitor.ip)
         else:
@@ -77,13 +77,13 @@ class SessionReader(SessionState):
         """Returns the session's fields, and whether the previous store could have the session instead."""
         if self.id is None or not SESSION_ID.fullmatch(self.id):
             return None, True
-        former = reply = None
         activity = ("NOTOUCH",) if self.is_lookup else ("SLIDE", SLIDE_SECONDS)
-        if self.lock:
-            former, reply = yield from self.lock.acquire(self.id, self._peek, (*activity, *self.visitor.ip_arguments))
-            self.expects_lock = self.lock.is_wanted or self.options.lock
         try:
-            reply = reply or (yield from self._get("REASON", *activity))
+            if self.lock:
+                self.policy = self.lock.choose_policy()
+                reply = yield from self.lock.open(self.id, self.policy, (*activity, *self.visitor.ip_arguments))
+            else:
+                reply = yield from self._get("REASON", *activity)
         except redis.ResponseError as error:
             if error_code(error) not in UNKNOWN_CODES:
                 raise
@@ -91,13 +91,10 @@ class SessionReader(SessionState):
                 logger.warning("Cannot read a bound session because there is no client IP address. Configure the "
                                "framework to take it from your proxy; in Channels, add holdfast_django.ASGIMiddleware.")
             is_replaced = str(error).startswith("NOSESSION regenerated")
-            is_superseded = is_replaced and superseded.is_protected(str(error))
-            if is_superseded and former and not fields(former)[4]:
-                self._has_former_data = True
-                return fields(former), False
-            self.is_detached = is_superseded
+            self.is_detached = is_replaced and superseded.is_protected(str(error))
             self._was_superseded = self.is_detached and not self._is_loaded
             return None, error_code(error) == "NOSESSION" and not is_replaced
+        self._has_former_data = fields(reply)[7:] == [1]
         return fields(reply), False
 
     def _peek(self, *options: Any) -> Operation[Any]:

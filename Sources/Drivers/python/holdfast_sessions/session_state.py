@@ -8,6 +8,7 @@ from typing import Any
 from .data import Data, DataFormat
 from .errors import logger
 from .lock import SessionLock
+from .lock_policy import policy_of
 from .migration import PreviousStore
 from .operation import text
 from .options import Options
@@ -28,8 +29,7 @@ class SessionState:
         # Whether the app has remember-me cookies of any kind.
         self.has_remember_me = options.has_remember_me
         self.lock: SessionLock | None = None
-        # This is a request that should hold the lock, so without it, a save must not overwrite another change.
-        self.expects_lock = False
+        self.policy = policy_of(options)
         # The lock is about to be released, so a write may do that too.
         self.is_last_save = False
         self.id = self.cookie = cookie or None
@@ -57,7 +57,7 @@ class SessionState:
         self._is_loaded = False
         # The id was already superseded at the first read, so this request has seen none of the session's data.
         self._was_superseded = False
-        # The data is from before the wait for the lock, during which another request changed the id.
+        # The data is from before the wait for the lock or turn, during which another request changed the id.
         self._has_former_data = False
         # A guest with such data has rotated the id, so a save stores the request's own changes as a new session.
         self._starts_over = False
@@ -142,8 +142,8 @@ class SessionState:
         self._base, self._identity = encoded, self._identify(data)
 
     def _move_to(self, session_id: str) -> None:
-        if self.lock:
-            self.lock.follow(self.id, session_id)
+        for lock in filter(None, {self.lock, SessionLock.enclosing(self.id)}):
+            lock.follow(session_id)
         self.id = session_id
 
     def _detach(self) -> bool:

@@ -2,31 +2,24 @@
 """The commands that change a stored session, with their retries after a conflict."""
 from __future__ import annotations
 
-import functools
+import json
 import secrets
-from collections.abc import Callable
 from typing import Any
 
 import redis
 
-from .data import Data
-from .errors import SessionBusyError, SessionConflictError, SessionLimitError, error_code, logger
+from .data import BOOKKEEPING_KEYS, Data
+from .errors import SessionBusyError, SessionConflictError, SessionLimitError, error_code
 from .lock import SessionLock
 from .operation import SESSION_ID, Operation, fields, send, text
 from .session_reader import UNKNOWN_CODES, SessionReader
 
-# One competing request wins each attempt. JSON usually needs two, because the daemon merges it.
+# One competing request wins each attempt. JSON needs only one, because the daemon merges it.
 MERGES_MAX = 64
 _CONFLICT = "The session was not saved because other requests kept changing it. Enable session locking."
-_BUSY = "LOCKBUSY the session was not saved, because another request changed the same key while this one had no lock"
-_MOVED = "LOCKBUSY the session was not ended, because its id changed while the request waited for the lock"
-
-
-@functools.cache
-def _warn_about_conflict() -> None:
-    """Logs once per process."""
-    logger.warning("Two requests had a conflict over one session key, and the earlier change was overwritten. Set "
-                   "lock (HOLDFAST_SESSION_LOCK), and lock in every view that changes the session.")
+_OVERLAP = "LOCKBUSY another request has also changed the key"
+_ADVICE = "Lock the route, or list the key in last_write_wins (HOLDFAST_SESSION_LAST_WRITE_WINS)."
+_MOVED = "LOCKBUSY the session was not ended, because its id changed while the request waited"
 
 
 def random_id() -> str:
@@ -74,26 +67,17 @@ class SessionWriter(SessionReader):
         self._note_stored(data, encoded)
 
     def _update(self, data: Data, encoded: bytes, renews_cookie: bool) -> Operation[bool]:
-        for attempt in range(MERGES_MAX):
+        for _ in range(MERGES_MAX):
             # The lifetime comes first, because a request that is repeated after a failure may find its data unchanged.
             if lifetime := self._lifetime_changes(data, renews_cookie and not self.is_lookup):
                 yield from send("SESSION.TOUCH", self.id, *lifetime, *self.visitor.ip_arguments)
                 self._ttl_seconds = None
-            # The daemon's merge reports no overwrite, so a change is first compared with the stored data.
-            merges = encoded == self._base or (attempt > 0 and not self.expects_lock)
-            write: Callable[..., Operation[Any]] = (
-                self.lock.write_and_release if self.lock and self.is_last_save else send)
             try:
-                version = yield from write("SESSION.SET", self.id, encoded, "VERSION", self._version,
-                                           *(("MERGE", self._base) if merges else ()))
-                # After a merge, the version stays, because the new one has keys that `data` lacks.
-                self._version = self._version if merges else version
+                # The version stays, because the daemon may have merged in keys that `data` lacks.
+                yield from self._write(encoded)
                 break
             except redis.ResponseError as error:
                 if error_code(error) in UNKNOWN_CODES:
-                    if self._has_former_data and encoded != self._base:
-                        logger.warning("A request's changes were not stored, because the session's id changed while "
-                                       "it waited for the lock.")
                     return self._detach()
                 if error_code(error) != "CONFLICT":
                     raise
@@ -105,6 +89,59 @@ class SessionWriter(SessionReader):
         self._note_stored(data, encoded)
         return True
 
+    @property
+    def _holder(self) -> SessionLock | None:
+        return self.lock if self.lock and self.lock.is_exclusive else SessionLock.enclosing(self.id) or self.lock
+
+    @property
+    def _is_checked(self) -> bool:
+        return self.options.lock is not False or bool(self.policy.locks)
+
+    def _exempt_keys(self) -> list[str]:
+        """A request does not conflict with its own sub-requests and other stores."""
+        keys = {*BOOKKEEPING_KEYS, *self.options.last_write_wins}
+        for writer, base, data in self._holder.saves if self._holder else ():
+            if writer != id(self) and (before := self._format.decode(base)) is not None:
+                keys.update(self._format.changed_keys(self._format.decode(data) or {}, before))
+        return sorted(map(str, keys))
+
+    def _write(self, encoded: bytes) -> Operation[None]:
+        holder, policy, arguments = self._holder, self.policy, ["NONCE", secrets.token_hex(16)]
+        if self._is_checked:
+            arguments += ["WAIT", str(min(policy.wait, policy.patience))]
+        ends = holder is self.lock and self.is_last_save
+        if holder and holder.token and (self._is_checked or ends):
+            arguments += ["TOKEN", text(holder.token), *["UNLOCK"] * ends]
+        yield from self._set(encoded, *arguments)
+        if holder and ends:
+            holder.forget()
+        elif holder:
+            holder.saves.append((id(self), self._base, encoded))
+
+    def _set(self, encoded: bytes, *arguments: Any) -> Operation[None]:
+        check = ["CHECK", "LASTWINS", json.dumps(self._exempt_keys())] if self._is_checked else []
+        route = ["ROUTE", self.policy.route] if self.policy.route and self.policy.locks is None else []
+        try:
+            yield from send(
+                "SESSION.SET", self.id, encoded, "VERSION", self._version, "MERGE", self._base, *check, *route, *arguments)
+        except redis.ResponseError as error:
+            raise self._explained(error) if str(error).startswith(_OVERLAP) else error from None
+
+    def _explained(self, error: object) -> redis.ResponseError:
+        return SessionBusyError(f"{error}. Route: {self.policy.label}. {_ADVICE}")
+
+    def _check(self, data: Data, base: Data, stored: Data) -> Operation[None]:
+        """Raises if saving would lose another request's change. The daemon can only examine JSON."""
+        if not self._is_checked or (self._holder and (yield from self._holder.extend())):
+            return
+        try:
+            yield from self._set(self._format.dumps(data), "DRYRUN")
+        except redis.ResponseError as error:
+            if error_code(error) not in ("CONFLICT", *UNKNOWN_CODES):
+                raise
+            if (key := self._format.overlap(data, base, stored, self._exempt_keys())) is not None:
+                raise self._explained(f"{_OVERLAP} {key!r}") from None
+
     def _rebase(self, data: Data) -> Operation[bool]:
         """Merges other requests' changes into `data`. Returns False if the session is gone."""
         reply = yield from self._peek()
@@ -114,13 +151,7 @@ class SessionWriter(SessionReader):
         if (stored := self._format.decode(found[0])) is None:
             raise SessionConflictError("The session was not saved because another client has stored unreadable data.")
         base = self._format.loads(self._base)
-        # Two increments give equal values. So does a retry after a lost reply, which cannot be told from them.
-        if self.expects_lock and self._format.overlaps(data, base, stored):
-            lock = SessionLock.enclosing(self.id) or self.lock
-            if not (lock and (yield from lock.is_held())):
-                raise SessionBusyError(_BUSY)
-        if self._format.overwrites(data, base, stored):
-            _warn_about_conflict()
+        yield from self._check(data, base, stored)
         self._format.rebase(data, base, stored)
         self._note_read(found, stored)
         return True

@@ -12,14 +12,16 @@ from starlette.types import Scope
 _WRAPPERS_MAX = 32
 
 
-def endpoint_of(app: object, scope: Scope) -> object:
-    """Returns None if no route matches."""
+def find_route(app: object, scope: Scope) -> tuple[object, str | None]:
+    """Returns the endpoint and the pattern of its path, or None for both if no route matches."""
     for route in _routes_of(app):
         match, child = route.matches(dict(scope))
         if match is Match.FULL:
             # A mount's endpoint is another app.
-            return endpoint_of(child.get("endpoint"), {**scope, **child}) or child.get("endpoint")
-    return None
+            endpoint, pattern = find_route(child.get("endpoint"), {**scope, **child})
+            own = getattr(route, "path", "")
+            return (endpoint, own + pattern) if pattern else (child.get("endpoint"), own or None)
+    return None, None
 
 
 def _routes_of(app: object) -> Iterable[Any]:

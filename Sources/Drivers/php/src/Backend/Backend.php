@@ -7,8 +7,8 @@ declare(strict_types=1);
 namespace Holdfast\Backend;
 
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\RevocationEvent;
-use Holdfast\Visitor;
 
 /**
  * Where sessions are stored. The methods correspond to the `SESSION.*` commands.
@@ -46,10 +46,19 @@ interface Backend
     /**
      * Returns the new version, or null if the session no longer exists.
      *
-     * @param ?string $token A lock that the write may release. If it does, this becomes null.
+     * @param ?string $token A lock or turn that the write may release. If it does, this becomes null.
+     * @param ?string $route Marks the write as a change by this route.
+     * @param ?float $waitSeconds How long to wait for another request's lock. Null ignores it.
      * @throws HoldfastException with the code `CONFLICT` if the session does not have the given version.
      */
-    public function set(string $id, string $data, ?int $version, ?string &$token = null): ?int;
+    public function set(
+        string $id,
+        string $data,
+        ?int $version,
+        ?string &$token = null,
+        ?string $route = null,
+        ?float $waitSeconds = null,
+    ): ?int;
 
     /**
      * Returns false if the session no longer exists. The option `DATA` increments the version.
@@ -64,19 +73,15 @@ interface Backend
     public function destroy(string $id): void;
 
     /**
-     * Returns the lock's token, null if another request still holds the lock after the wait, or the error of a
-     * failover that has not ended by then.
+     * Like `get()`, after taking the lock.
      *
      * @param int $renewalSeconds How long the lock is kept from expiring.
-     * @param ?Visitor $reader Asks for the session too. If the grant has it, `$record` is set as by `get()`.
+     * @throws SessionBusyException if another request still holds the lock after the wait.
      */
-    public function lock(
-        string $id,
-        float $waitSeconds,
-        int $renewalSeconds = 0,
-        ?Visitor $reader = null,
-        ?Record &$record = null,
-    ): string|HoldfastException|null;
+    public function lock(string $id, ?string $ip, float $waitSeconds, int $renewalSeconds = 0): Record|string;
+
+    /** Like `get()`, after a short wait for the session's other requests. */
+    public function takeTurn(string $id, ?string $ip, string $route): Record|string;
 
     /** Whether the lock has not expired or passed to another request. */
     public function isLockHeld(string $id, string $token): bool;

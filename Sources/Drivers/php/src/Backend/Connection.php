@@ -8,6 +8,7 @@ namespace Holdfast\Backend;
 
 use Holdfast\Exception\ConnectionException;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Session;
@@ -46,6 +47,12 @@ final class Connection
             $this->settings->log('sessions are unavailable: ' . $error->getMessage());
             throw $error;
         }
+    }
+
+    /** The value of `WAIT` with which the daemon replies before the connection times out. */
+    public function waitOption(float $seconds): int
+    {
+        return (int) ceil(1000 * min($seconds, $this->settings->timeout * 0.6, 15));
     }
 
     /** Returns an authenticated socket that no other command uses. */
@@ -143,6 +150,7 @@ final class Connection
         $code = $error->errorCode();
         return match (true) {
             in_array($code, self::TRANSIENT_ERRORS, true) => new UnavailableException($error->getMessage()),
+            $code === 'LOCKBUSY' => new SessionBusyException($error->getMessage()),
             $code === 'SESSIONLIMIT' => new SessionLimitException($error->getMessage()),
             // The reply may quote the arguments, which include the session id.
             str_starts_with($error->getMessage(), 'ERR unknown command') => new HoldfastException(

@@ -7,7 +7,6 @@ declare(strict_types=1);
 namespace Holdfast\Backend;
 
 use Holdfast\Exception\HoldfastException;
-use Holdfast\Visitor;
 
 /** Stores sessions in Holdfast. */
 final class DaemonBackend implements Backend
@@ -16,6 +15,7 @@ final class DaemonBackend implements Backend
     private const SLIDE_SECONDS = 60;
     /** How long a crashed host can block a session, and how long a lock lasts without renewal. */
     private const LOCK_MILLISECONDS = 30000;
+    private const MISSING = ['NOSESSION', 'BINDMISMATCH'];
     private const DEVICE_FIELDS = ['handle', 'created', 'seen', 'ttl', 'ip', 'meta'];
 
     public function __construct(private Connection $connection)
@@ -30,18 +30,7 @@ final class DaemonBackend implements Backend
     ): Record|string {
         $command = ['SESSION.GET', $id, 'REASON', ...($extends ? ['SLIDE', self::SLIDE_SECONDS] : ['NOTOUCH'])];
         $binding = $ignoresBinding ? ['ANYIP'] : self::address($ip);
-        $reply = $this->connection->call([...$command, ...$binding], ['NOSESSION', 'BINDMISMATCH']);
-        if ($reply instanceof HoldfastException) {
-            return match (true) {
-                str_starts_with($reply->getMessage(), 'NOSESSION regenerated')
-                    => self::isRecent($reply->getMessage()) ? self::SUPERSEDED : self::REFUSED,
-                str_starts_with($reply->getMessage(), 'NOSESSION unknown') => self::UNKNOWN,
-                $reply->errorCode() === 'BINDMISMATCH' => self::BOUND_ELSEWHERE,
-                default => self::REFUSED,
-            };
-        }
-        // Another client may have rotated the id with a grace period, during which the reply names the new id.
-        return $reply[4] === null ? self::record($reply) : self::SUPERSEDED;
+        return $this->found($id, $this->connection->call([...$command, ...$binding], self::MISSING));
     }
 
     public function handle(#[\SensitiveParameter] string $id, ?string $ip): ?string
@@ -58,9 +47,17 @@ final class DaemonBackend implements Backend
         return is_array($reply) || $this->connection->wasRetried;
     }
 
-    public function set(#[\SensitiveParameter] string $id, string $data, ?int $version, ?string &$token = null): ?int
-    {
-        $command = ['SESSION.SET', $id, $data, ...($version === null ? [] : ['VERSION', $version])];
+    public function set(
+        #[\SensitiveParameter] string $id,
+        string $data,
+        ?int $version,
+        ?string &$token = null,
+        ?string $route = null,
+        ?float $waitSeconds = null,
+    ): ?int {
+        $wait = $waitSeconds === null ? null : $this->connection->waitOption($waitSeconds);
+        $options = ['VERSION' => [$version], 'ROUTE' => [$route], 'WAIT' => [$wait], 'NONCE' => [self::nonce()]];
+        $command = ['SESSION.SET', $id, $data, ...self::flatten(array_filter($options, fn ($it) => $it !== [null]))];
         $reply = $token
             ? $this->connection->call([...$command, 'TOKEN', $token, 'UNLOCK'], ['NOSESSION', 'LOCKLOST'])
             : null;
@@ -96,36 +93,37 @@ final class DaemonBackend implements Backend
 
     public function lock(
         #[\SensitiveParameter] string $id,
+        ?string $ip,
         float $waitSeconds,
         int $renewalSeconds = 0,
-        ?Visitor $reader = null,
-        ?Record &$record = null,
-    ): string|HoldfastException|null {
-        $wait = (int) ceil($waitSeconds * 1000);
-        $command = ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'WAIT', $wait, 'SCOPE', 'CONNECTION'];
-        $renewal = $renewalSeconds > 0 ? ['RENEW', 1000 * $renewalSeconds] : [];
-        $expected = ['LOCKBUSY', 'NOSESSION', 'NOMASTER', 'UNCERTAIN', 'UNREPLICATED'];
-        $read = $reader === null ? [] : ['GET', 'SLIDE', self::SLIDE_SECONDS, ...self::address($reader->ip)];
-        $reply = $this->connection->call([...$command, ...$renewal, ...$read], $expected);
-        $record = is_array($reply) && isset($reply[2]) ? self::record($reply[2]) : null;
-        return is_array($reply) ? $reply[0] : match ($reply->errorCode()) {
-            'LOCKBUSY' => null,
-            'NOSESSION' => '',
-            default => $reply,
-        };
+    ): Record|string {
+        $command = ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'SCOPE', 'CONNECTION', 'NONCE', self::nonce()];
+        $open = ['RENEW', 1000 * $renewalSeconds, 'OPEN', 'SLIDE', self::SLIDE_SECONDS, ...self::address($ip)];
+        // A wait that exceeds the connection's timeout takes several commands.
+        do {
+            $wait = $this->connection->waitOption($waitSeconds);
+            $waitSeconds -= $wait / 1000;
+            $expected = [...self::MISSING, ...($waitSeconds >= 0.001 ? ['LOCKBUSY'] : [])];
+            $reply = $this->connection->call([...$command, 'WAIT', $wait, ...$open], $expected);
+        } while (!is_array($reply) && $reply->errorCode() === 'LOCKBUSY');
+        return $this->found($id, $reply);
+    }
+
+    public function takeTurn(#[\SensitiveParameter] string $id, ?string $ip, string $route): Record|string
+    {
+        $command = ['SESSION.GET', $id, 'REASON', 'SLIDE', self::SLIDE_SECONDS, ...self::address($ip)];
+        $turn = ['TURN', $route, 'WAIT', $this->connection->waitOption(INF)];
+        return $this->found($id, $this->connection->call([...$command, ...$turn], self::MISSING));
     }
 
     public function isLockHeld(#[\SensitiveParameter] string $id, string $token): bool
     {
         $command = ['SESSION.EXTEND', $id, $token, self::LOCK_MILLISECONDS];
-        return $token !== '' && $this->connection->call($command, ['NOSESSION', 'UNREPLICATED']) === 1;
+        return $this->connection->call($command, ['NOSESSION', 'UNREPLICATED']) === 1;
     }
 
     public function unlock(#[\SensitiveParameter] string $id, string $token): void
     {
-        if ($token === '') {
-            return;
-        }
         $reply = null;
         try {
             $reply = $this->connection->call(['SESSION.UNLOCK', $id, $token, 'NOWAIT'], ['NOSESSION', 'UNREPLICATED']);
@@ -199,10 +197,32 @@ final class DaemonBackend implements Backend
         return is_array($reply) || $reply->errorCode() === 'IDTAKEN' && $this->connection->wasRetried;
     }
 
-    /** @param list<mixed> $reply */
-    private static function record(array $reply): Record
+    /** @param list<mixed>|HoldfastException $reply The reply to a read. */
+    private function found(
+        #[\SensitiveParameter] string $id,
+        #[\SensitiveParameter] array|HoldfastException $reply,
+    ): Record|string {
+        if ($reply instanceof HoldfastException) {
+            return match (true) {
+                str_starts_with($reply->getMessage(), 'NOSESSION regenerated')
+                    => self::isRecent($reply->getMessage()) ? self::SUPERSEDED : self::REFUSED,
+                str_starts_with($reply->getMessage(), 'NOSESSION unknown') => self::UNKNOWN,
+                $reply->errorCode() === 'BINDMISMATCH' => self::BOUND_ELSEWHERE,
+                default => self::REFUSED,
+            };
+        }
+        [$data, $version, $user, $ttl, $newId, $mismatch, $token, $former] = $reply + [5 => 0, null, 0];
+        // Another client may have rotated the id with a grace period, during which the reply names the new id.
+        if ($newId !== null) {
+            $token === null || $this->unlock($id, $token);
+            return self::SUPERSEDED;
+        }
+        return new Record($data, $version, $user, $mismatch === 1, intdiv($ttl, 1000), $token, $former === 1);
+    }
+
+    private static function nonce(): string
     {
-        return new Record($reply[0], $reply[1], $reply[2], isset($reply[5]), intdiv($reply[3], 1000));
+        return bin2hex(random_bytes(16));
     }
 
     /** The error has no age if an earlier release replaced the id. */

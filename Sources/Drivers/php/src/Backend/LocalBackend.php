@@ -9,13 +9,14 @@ namespace Holdfast\Backend;
 use Closure;
 use Holdfast\Adoption;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\Exception\SessionLimitException;
-use Holdfast\Visitor;
 
 /** Imitates the daemon for tests and development. It has no failover and no previous Redis store. */
 final class LocalBackend implements Backend
 {
     private const TOMBSTONE_MILLISECONDS = 3600000;
+    private const TURN_WAIT_SECONDS = 2;
 
     /** @var array<string, array<string, mixed>> Live sessions by the hash of their id, oldest first. */
     private array $sessions = [];
@@ -77,10 +78,19 @@ final class LocalBackend implements Backend
         });
     }
 
-    public function set(string $id, string $data, ?int $version, ?string &$token = null): ?int
-    {
-        return $this->transact(function () use ($id, $data, $version): ?int {
+    public function set(
+        string $id,
+        string $data,
+        ?int $version,
+        ?string &$token = null,
+        ?string $route = null,
+        ?float $waitSeconds = null,
+    ): ?int {
+        return $this->transact(function () use ($id, $data, $version, $route): ?int {
             $key = self::key($id);
+            if ($route !== null && ($this->tombstones[$key][0] ?? null) === self::SUPERSEDED) {
+                throw new SessionBusyException('LOCKBUSY another request has given the session a new ID');
+            }
             $current = $this->sessions[$key]['version'] ?? null;
             if ($current === null) {
                 return null;
@@ -126,14 +136,15 @@ final class LocalBackend implements Backend
         $this->transact(fn (): int => $this->revoke([self::key($id)], 'destroyed'));
     }
 
-    public function lock(
-        string $id,
-        float $waitSeconds,
-        int $renewalSeconds = 0,
-        ?Visitor $reader = null,
-        ?Record &$record = null,
-    ): ?string {
-        return $this->state->lock($id, $waitSeconds);
+    public function lock(string $id, ?string $ip, float $waitSeconds, int $renewalSeconds = 0): Record|string
+    {
+        return $this->getWith($this->state->lock($id, $waitSeconds)
+            ?? throw new SessionBusyException('LOCKBUSY the lock is held by another request'), $id, $ip);
+    }
+
+    public function takeTurn(string $id, ?string $ip, string $route): Record|string
+    {
+        return $this->getWith($this->state->lock("turn $id", self::TURN_WAIT_SECONDS), $id, $ip);
     }
 
     public function isLockHeld(string $id, string $token): bool
@@ -201,6 +212,13 @@ final class LocalBackend implements Backend
     public function adopt(string $id, string $data, array $options): bool
     {
         return $this->create($id, $data, $options + ['IFNOTREVOKED' => []]);
+    }
+
+    private function getWith(?string $token, string $id, ?string $ip): Record|string
+    {
+        $record = $this->get($id, $ip);
+        $record instanceof Record ? $record->token = $token : $token === null || $this->state->unlock($token);
+        return $record;
     }
 
     /** Runs the closure on the entries that have not expired. If it throws, nothing changes. */

@@ -6,7 +6,7 @@ declare(strict_types=1);
 
 namespace Holdfast\Exception;
 
-/** Another request held the session's lock for too long, or changed the same key while this one had no lock. */
+/** Another request held the session's lock for too long, changed the same key, or replaced the id. */
 final class SessionBusyException extends UnavailableException
 {
 }

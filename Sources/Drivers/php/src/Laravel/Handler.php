@@ -15,9 +15,6 @@ use SessionHandlerInterface;
 /** @internal Reads and writes for the Store. Apps can also reach other sessions by id through it. */
 final class Handler implements SessionHandlerInterface
 {
-    /** Without `lock_wait`. Laravel's own drivers do not lock, so the request then continues. */
-    private const LOCK_WAIT_SECONDS = 60;
-
     /** The Store's session and its current id. */
     public ?Session $session = null;
     public ?string $id = null;
@@ -33,7 +30,6 @@ final class Handler implements SessionHandlerInterface
         $session->ignoresBinding = !$visitor->isRequest && self::isJob();
         // The provider sees every request end, also under Octane, which does not count as the console.
         $session->lock->isRenewed = !app()->runningInConsole();
-        $session->lock->waitSeconds = self::LOCK_WAIT_SECONDS;
         return $session;
     }
 

@@ -49,7 +49,6 @@ final class LaravelFormat implements LinkingFormat
         return $this->encode([LinkedLogins::KEY => $ids] + $this->decode($data, true));
     }
 
-    /** For the same key, the last write wins, as in Laravel's own drivers. */
     public function merge(string $mine, string $base, string $theirs): ?string
     {
         $decode = fn (string $data): ?array => $data === '' ? [] : $this->decode($data, true);
@@ -57,18 +56,26 @@ final class LaravelFormat implements LinkingFormat
         if ($mine === null || $base === null || $theirs === null) {
             return null;
         }
-        return $this->encode((new Changes($base, $mine))->applyTo($theirs));
+        // Expiring the previous request's flash data must neither remove nor prolong what has been flashed since.
+        $flashed = array_diff(self::flashed($theirs), self::flashed($base));
+        $renewed = (new Changes($base, $theirs))->applyTo([]);
+        $isRenewed = fn (string $key, bool $isRemoval): bool
+            => $isRemoval && isset($renewed[$key]) && in_array($key, self::flashed($base), true);
+        $values = (new Changes($base, $mine))->without($isRenewed)->applyTo($theirs);
+        $flashed = [...$flashed, ...array_intersect(self::flashed($theirs), array_keys($renewed))];
+        if ($flashed !== []) {
+            $values['_flash']['old'] = array_values(array_unique([...self::flashed($values), ...$flashed]));
+        }
+        return $this->encode($values);
     }
 
-    public function overwrites(string $mine, string $base, string $theirs): bool
+    public function appChanges(string $data, string $base): ?Changes
     {
-        $own = array_flip(['_previous', '_flash', LinkedLogins::KEY]);
-        $decode = fn (string $data): array => array_diff_key($this->decode($data, true) ?? [], $own);
+        $before = $this->decode($base) ?? [];
         // Every request removes the previous one's flash data, and AuthenticateSession stores the password's hash.
-        $flashed = (array) ($this->decode($base)['_flash']['old'] ?? []);
-        $isRoutine = fn (string $key, bool $isRemoval): bool
-            => $isRemoval ? in_array($key, $flashed, true) : str_starts_with($key, 'password_hash_');
-        return Changes::overlap($decode($mine), $decode($base), $decode($theirs), $isRoutine);
+        $isRoutine = fn (string $key, bool $isRemoval): bool => in_array($key, ['_previous', '_flash'], true)
+            || ($isRemoval ? in_array($key, self::flashed($before), true) : str_starts_with($key, 'password_hash_'));
+        return (new Changes($before, $this->decode($data) ?? []))->without($isRoutine);
     }
 
     /** Laravel's Redis driver goes through the cache, which serializes the data once more. */
@@ -92,6 +99,15 @@ final class LaravelFormat implements LinkingFormat
         } catch (DecryptException) {
             return '';
         }
+    }
+
+    /**
+     * @param array<mixed> $values
+     * @return list<string> The keys that the next request removes.
+     */
+    private static function flashed(array $values): array
+    {
+        return array_values((array) ($values['_flash']['old'] ?? []));
     }
 
     /** @param array<mixed> $values */

@@ -9,11 +9,13 @@ namespace Holdfast\Laravel;
 use Closure;
 use Holdfast\SessionLock;
 use Holdfast\Settings;
+use Illuminate\Http\Request;
 use Illuminate\Routing\Route;
 use InvalidArgumentException;
 
 /**
- * The middleware `session.lock`. `session.lock:2` waits for two seconds, and `session.lock:off` skips the lock.
+ * The middleware `session.lock`. `session.lock:2` waits for two seconds, and `session.lock:off` takes neither the lock
+ * nor a turn.
  *
  * The session starts before a route's own middleware runs, so this one is only a mark that the store looks for.
  */
@@ -26,10 +28,17 @@ final class LockSession
         return $next($request);
     }
 
-    /** @internal The route's last mark wins. Without its own wait, that of `block()` applies. */
-    public static function apply(Route $route, SessionLock $lock): void
+    /** @internal The route's last mark wins. `block()` asks for the lock too, and its wait is the default. */
+    public static function apply(Request $request, SessionLock $lock): void
     {
-        [$locks, $wait] = [$lock->isEnabled, $route->locksFor() ? Settings::waitSeconds($route->waitsFor()) : null];
+        $route = $request->route() instanceof Route ? $request->route() : null;
+        $pattern = $route === null ? null : '/' . ltrim($route->uri(), '/');
+        $lock->serve($request->getMethod(), '/' . ltrim($request->decodedPath(), '/'), $pattern);
+        if ($route === null) {
+            return;
+        }
+        $locks = $lock->locks ?? ($route->locksFor() ? true : null);
+        $wait = $route->locksFor() ? Settings::waitSeconds($route->waitsFor()) : null;
         $ownWait = null;
         foreach (array_filter(app('router')->gatherRouteMiddleware($route), 'is_string') as $middleware) {
             [$name, $value] = explode(':', $middleware, 2) + [1 => null];

@@ -14,7 +14,6 @@ use Holdfast\SharedCaches;
 use Holdfast\Visitor;
 use Illuminate\Contracts\Encryption\Encrypter;
 use Illuminate\Http\Request;
-use Illuminate\Routing\Route;
 use Illuminate\Session\Store as BaseStore;
 use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Response;
@@ -150,8 +149,7 @@ final class Store extends BaseStore
             $this->handler->session = $this->isCopy && $this->request === null
                 ? $this->handler->newLookup()
                 : $this->handler->newSession($visitor);
-            $route = $this->request?->route();
-            $route instanceof Route && LockSession::apply($route, $this->handler->session->lock);
+            $this->request === null || LockSession::apply($this->request, $this->handler->session->lock);
             $this->configuredMinutes = config('session.lifetime');
             $this->resetIdleTimeout();
         }
@@ -208,7 +206,7 @@ final class Store extends BaseStore
         [$this->request, $this->suspended] = [null, []];
         $this->handler->close();
         if ($this->handler->session !== null) {
-            $this->handler->session->lock->isEnabled = false;
+            $this->handler->session->lock->locks = false;
         }
     }
 

@@ -50,7 +50,6 @@ final class NativeFormat implements MergingFormat
         return $isGuest || $name === '' ? null : $name;
     }
 
-    /** Fails if both changed the same key, because code that relies on PHP's lock must not lose an update. */
     public function merge(string $mine, string $base, string $theirs): ?string
     {
         $decode = fn (string $data): ?array => $this->isOpaque ? null : PhpSerializer::decode($data, true);
@@ -58,16 +57,12 @@ final class NativeFormat implements MergingFormat
         if ($mine === null || $base === null || $theirs === null) {
             return null;
         }
-        $changes = new Changes($base, $mine);
-        return $changes->conflictsWith(new Changes($base, $theirs))
-            ? null
-            : PhpSerializer::encode($changes->applyTo($theirs));
+        return PhpSerializer::encode((new Changes($base, $mine))->applyTo($theirs));
     }
 
-    public function overwrites(string $mine, string $base, string $theirs): bool
+    public function appChanges(string $data, string $base): ?Changes
     {
-        $decode = fn (string $data): array => PhpSerializer::decode($data, true) ?? [];
-        return Changes::overlap(...array_map($decode, [$mine, $base, $theirs]));
+        return $this->isOpaque ? null : new Changes($this->decode($base) ?? [], $this->decode($data) ?? []);
     }
 
     /** Returns the keys of `$mine` that differ from `$base`, or null if there are none. */

@@ -14,6 +14,7 @@ use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\HttpFoundation\Cookie;
 use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpKernel\Event\ExceptionEvent;
+use Symfony\Component\HttpKernel\Event\RequestEvent;
 use Symfony\Component\HttpKernel\Event\ResponseEvent;
 use Symfony\Component\HttpKernel\Event\TerminateEvent;
 use Symfony\Component\HttpKernel\Exception\ConflictHttpException;
@@ -43,8 +44,9 @@ final class KernelListener implements EventSubscriberInterface
         ];
     }
 
-    public function onRequest(): void
+    public function onRequest(RequestEvent $event): void
     {
+        $this->storages->hasResponded = $this->storages->hasResponded && !$event->isMainRequest();
         $this->storages->isServing = true;
     }
 
@@ -78,12 +80,14 @@ final class KernelListener implements EventSubscriberInterface
         if ($event->getRequest()->attributes->has(self::FAILED_ATTRIBUTE)) {
             SharedCaches::exclude($event->getResponse());
         }
+        $this->storages->hasResponded = $this->storages->hasResponded || $event->isMainRequest();
         $storage = $event->isMainRequest() ? HttpSession::storageOf($event->getRequest(), true) : null;
         $session = $storage?->usedSession();
         if ($session === null) {
             return;
         }
         $session->release();
+        $session->lock->locks = false;
         [$request, $headers, $name] = [$event->getRequest(), $event->getResponse()->headers, $storage->getName()];
         foreach ($headers->getCookies() as $cookie) {
             if ($cookie->getName() === $name) {

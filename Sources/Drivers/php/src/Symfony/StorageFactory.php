@@ -26,13 +26,15 @@ use WeakMap;
 /** The service `holdfast.storage_factory`, for the option `framework.session.storage_factory_id`. */
 final class StorageFactory implements SessionStorageFactoryInterface
 {
-    /** The route default that skips the lock (false), takes it (true), or takes it with its own wait in seconds. */
+    /** The route default that takes the lock (true, or its own wait in seconds), or neither that nor a turn (false). */
     private const LOCK_ATTRIBUTE = '_session_lock';
     /** With Symfony's default of 0, the time of last use would turn every read into a write. */
     private const METADATA_THRESHOLD_SECONDS = 60;
 
     /** @internal Also true in a terminate listener, where the request stack is already empty. */
     public bool $isServing = false;
+    /** @internal Nothing would release a lock or turn before a streamed body has ended. */
+    public bool $hasResponded = false;
     /** @var WeakMap<Storage, true> */
     private WeakMap $storages;
 
@@ -108,7 +110,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
     /** @internal Symfony 5.4 keeps one session object for all requests of a worker. */
     public function reset(): void
     {
-        $this->isServing = false;
+        $this->isServing = $this->hasResponded = false;
         foreach ($this->storages as $storage => $_) {
             $storage->reset();
         }
@@ -121,7 +123,13 @@ final class StorageFactory implements SessionStorageFactoryInterface
         $session->useLifetime(Lifetime::ofPhp($this->settings, $this->options));
         $session->isLookup = !$session->visitor->isRequest;
         $session->ignoresBinding = $session->isLookup && !$this->isServing;
-        $choice = $this->requests->getMainRequest()?->attributes->get(self::LOCK_ATTRIBUTE);
+        $request = $this->requests->getMainRequest();
+        if ($request !== null) {
+            $name = $request->attributes->get('_route');
+            $path = rawurldecode($request->getPathInfo());
+            $session->lock->serve($request->getMethod(), $path, is_string($name) ? "/$name" : null);
+        }
+        $choice = $this->hasResponded ? false : $request?->attributes->get(self::LOCK_ATTRIBUTE);
         if ($choice !== null) {
             $session->lock->choose($choice !== false, is_bool($choice) ? null : Settings::waitSeconds($choice)
                 ?? throw new InvalidArgumentException('"_session_lock" must be true, false, or 0 to 3600 seconds.'));

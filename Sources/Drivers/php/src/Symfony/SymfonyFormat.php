@@ -43,7 +43,7 @@ final class SymfonyFormat implements LinkingFormat
         return PhpSerializer::encode([LinkedLogins::KEY => $ids] + $this->decode($data));
     }
 
-    /** Merges the keys of each bag. For the same key, the last write wins, as with Symfony's Redis handler. */
+    /** Merges the keys of each bag. */
     public function merge(string $mine, string $base, string $theirs): ?string
     {
         [$mine, $base, $theirs] = array_map([$this, 'decode'], [$mine, $base, $theirs]);
@@ -58,19 +58,12 @@ final class SymfonyFormat implements LinkingFormat
         return PhpSerializer::encode($values);
     }
 
-    public function overwrites(string $mine, string $base, string $theirs): bool
+    public function appChanges(string $data, string $base): ?Changes
     {
-        [$mine, $base, $theirs] = array_map(fn (string $data) => $this->decode($data) ?? [], [$mine, $base, $theirs]);
-        foreach (array_diff(array_keys($mine + $base), [$this->metadataKey, LinkedLogins::KEY]) as $bag) {
-            // Every page removes the flash messages that it shows, and the firewall stores its refreshed token.
-            $isRoutine = fn (string $key, bool $isRemoval): bool
-                => $bag === self::FLASHES ? $isRemoval : str_starts_with($key, '_security_');
-            $of = fn (array $values): array => (array) ($values[$bag] ?? []);
-            if (Changes::overlap($of($mine), $of($base), $of($theirs), $isRoutine)) {
-                return true;
-            }
-        }
-        return false;
+        // Every page removes the flash messages that it shows, and the firewall stores its refreshed token.
+        $isRoutine = static fn (string $key, bool $isRemoval): bool
+            => str_starts_with($key, self::FLASHES) ? $isRemoval : str_starts_with($key, '_security');
+        return (new Changes($this->flatten($base), $this->flatten($data)))->without($isRoutine);
     }
 
     public function unwrap(string $value): ?string
@@ -116,5 +109,19 @@ final class SymfonyFormat implements LinkingFormat
     public static function userOfToken(TokenInterface $token): string
     {
         return ($token instanceof SwitchUserToken ? $token->getOriginalToken() : $token)->getUserIdentifier();
+    }
+
+    /** @return array<mixed> The attributes, and the keys of other bags after the bag's name. */
+    private function flatten(string $data): array
+    {
+        $bags = PhpSerializer::decode($data, false) ?? [];
+        $values = (array) ($bags[self::ATTRIBUTES] ?? []);
+        unset($bags[self::ATTRIBUTES], $bags[$this->metadataKey], $bags[LinkedLogins::KEY]);
+        foreach (array_filter($bags, 'is_array') as $name => $bag) {
+            foreach ($bag as $key => $value) {
+                $values["$name/$key"] = $value;
+            }
+        }
+        return $values;
     }
 }

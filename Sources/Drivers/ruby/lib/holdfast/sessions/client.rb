@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # frozen_string_literal: true
 
+require 'securerandom'
+
 module Holdfast
   module Sessions
     # The SESSION.* commands, over a connection or the in-memory backend.
@@ -9,14 +11,16 @@ module Holdfast
       EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT].freeze
       DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
       HANDLE_INDEX = 11
+      OPENED_FIELD_COUNT = 8
       UNUSED_ID = '0' * 32
       USER_BYTES_MAX = 256
       LOCK_TTL_MILLISECONDS = 30_000
       # For this long, a request with a replaced id may be concurrent with the one that replaced it.
       SUPERSEDED_MILLISECONDS = 10_000
 
-      # `id` is set if the session was regenerated within a grace period.
-      Stored = Struct.new(:data, :version, :user, :ttl, :id, :handle)
+      # `id` is set if the session was regenerated within a grace period. `token` holds a lock or a turn, and `former`
+      # marks data from before a wait, during which the id was replaced.
+      Stored = Struct.new(:data, :version, :user, :ttl, :id, :handle, :token, :former)
 
       attr_reader :settings, :backend
 
@@ -41,16 +45,22 @@ module Holdfast
       end
 
       # Returns the session, :superseded, :bound_elsewhere or nil.
-      def get(id, **options)
-        stored(call('SESSION.GET', id, reason: true, **options))
-      rescue Error => e
-        return :bound_elsewhere if e.code == 'BINDMISMATCH'
-        raise unless e.code == 'NOSESSION'
+      def get(id, **options) = read('SESSION.GET', id, reason: true, **options)
 
-        # The age is missing if an earlier release changed the id.
-        age = e.message[/\((\d+) ms ago\)/, 1].to_i
-        :superseded if e.message.start_with?('NOSESSION regenerated') && age < SUPERSEDED_MILLISECONDS
+      # Like `get`, after taking the lock. `wait` is in seconds, and may exceed the connection's timeout.
+      def lock(id, wait, **options)
+        deadline = now + wait
+        begin
+          left = deadline - now
+          read('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait: wait_option(left), nonce:, open: true, **options,
+                                   is_logged: left <= patience)
+        rescue SessionBusyError
+          left > patience ? retry : raise
+        end
       end
+
+      # The value of `WAIT` with which the daemon replies before the connection times out.
+      def wait_option(seconds = patience) = (seconds.clamp(0, patience) * 1000).round
 
       # Like `get`, outside the session's own request: it neither extends the session nor checks its binding.
       def look_up(id, **options) = get(id, anyip: true, notouch: true, **options)
@@ -74,7 +84,9 @@ module Holdfast
       end
 
       # Returns the new version, or false if the session is gone.
-      def set(id, data, **options) = ignoring('NOSESSION') { call('SESSION.SET', id, data, **options) } || false
+      def set(id, data, **options)
+        ignoring('NOSESSION') { call('SESSION.SET', id, data, **options, nonce:) } || false
+      end
 
       def touch(id, **options)
         ignoring('NOSESSION', 'BINDMISMATCH') { call('SESSION.TOUCH', id, **options) }
@@ -121,18 +133,6 @@ module Holdfast
         ['', '*'].include?(name) ? 0 : Hash[*call('SESSION.LOGIN', name, 'FAIL', ip:)].fetch('fail')
       end
 
-      # Returns the token, or nil if the id has no session. With `read`, the options of `get`, it yields the session
-      # if the grant includes it. The caller logs the error of its last attempt.
-      def lock(id, wait_seconds = 0, read: nil)
-        options = { ttl: LOCK_TTL_MILLISECONDS, wait: (wait_seconds * 1000).ceil }
-        options.merge!(get: true, **read) if read
-        token, _, session = ignoring('NOSESSION') { call('SESSION.LOCK', id, **options, is_logged: false) }
-        yield stored(session) if session
-        token
-      end
-
-      def log_failure(command, error) = settings.log("#{command} failed on #{settings.name}: #{error.message}")
-
       # Never fails: the error is logged, and the next renewal follows before the lock expires.
       def extend_lock(id, token)
         call('SESSION.EXTEND', id, token, LOCK_TTL_MILLISECONDS)
@@ -149,15 +149,35 @@ module Holdfast
 
       private
 
-      def stored(reply) = Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), *reply.values_at(3, 4, HANDLE_INDEX))
+      def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+
+      def nonce = SecureRandom.hex(16)
+
+      def patience = [settings[:timeout].to_f * 0.6, 15].min
+
+      def read(...)
+        reply = call(...)
+        token, former = reply.last(2) if reply.size == OPENED_FIELD_COUNT
+        Stored.new(utf8(reply[0]), reply[1], utf8(reply[2]), *reply.values_at(3, 4, HANDLE_INDEX), token, former == 1)
+      rescue Error => e
+        return :bound_elsewhere if e.code == 'BINDMISMATCH'
+        raise unless e.code == 'NOSESSION'
+
+        # The age is missing if an earlier release changed the id.
+        age = e.message[/\((\d+) ms ago\)/, 1].to_i
+        :superseded if e.message.start_with?('NOSESSION regenerated') && age < SUPERSEDED_MILLISECONDS
+      end
 
       # Turns `ip: '::1', login: true, user: nil` into `IP ::1 LOGIN`.
-      def call(*command, is_logged: true, **options)
+      def call(*command, is_logged: true, advice: nil, **options)
         words = options.compact.flat_map { |name, value| value == true ? [name.upcase] : [name.upcase, *value] }
         ask(*command, *words)
       rescue Redis::BaseError, *Connection::NETWORK_ERRORS, *tls_errors => e
         error = translate(e)
-        log_failure(command[0], error) if is_logged && !EXPECTED_CODES.include?(error.code)
+        if is_logged && !EXPECTED_CODES.include?(error.code)
+          advice = nil unless error.message.include?(' changed the key ')
+          settings.log(["#{command[0]} failed on #{settings.name}: #{error.message}", *advice].join('. '))
+        end
         raise error, cause: nil
       end
 

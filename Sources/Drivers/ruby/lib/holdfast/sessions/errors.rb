@@ -30,7 +30,7 @@ module Holdfast
     # Sessions are temporarily unavailable. The middleware responds with status 503.
     class UnavailableError < Error; end
 
-    # Another request held the session's lock for too long, or changed the same key while this one had no lock.
+    # Another request held the session's lock for too long, changed the same key, or replaced the id.
     class SessionBusyError < UnavailableError; end
 
     # A login was rejected because the user has too many sessions.

@@ -43,6 +43,9 @@ module Holdfast
         user
       end
 
+      # Releases the session's lock or turn early. Changes are still saved with the response.
+      def release(env) = visit(env)&.release
+
       # Lists a user's sessions as hashes of handle, created, seen, ttl (in milliseconds), ip, meta, user_agent and
       # current. The session of the request `current` is marked.
       def devices(user, current: nil)

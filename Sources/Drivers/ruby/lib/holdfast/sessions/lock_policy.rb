@@ -3,37 +3,57 @@
 
 module Holdfast
   module Sessions
-    # Whether a request locks its session, and how long it waits: the middleware's options, unless the request's
-    # `session_options` have their own.
+    # Whether a request takes the lock or a turn, and how its save is checked: by the middleware's options, unless the
+    # request's `session_options` have their own.
     class LockPolicy
       def self.wait?(value) = value.respond_to?(:to_f) && !value.is_a?(String) && value.to_f.between?(0, 3600)
 
-      def initialize(settings, options)
-        @settings = settings
+      # `options` are the request's.
+      def initialize(client, request, options)
+        @client = client
+        @settings = client.settings
+        @request = request
         @choice = choice_in(options)
-        lock, @wait = @choice
-        unless [nil, true, false].include?(lock) && (@wait.nil? || LockPolicy.wait?(@wait))
+        lock, wait = @choice
+        unless [nil, true, false].include?(lock) && (wait.nil? || LockPolicy.wait?(wait))
           raise ArgumentError, 'holdfast-sessions: in session_options, lock must be true or false, ' \
                                'and lock_wait a number of seconds from 0 to 3600'
         end
-
-        @locks = lock.nil? ? settings.lock? : lock == true
-        @forbids_overwrites = @locks || settings.lock?
+        # Nil takes a turn.
+        @locks = lock.nil? ? listed? || @settings.lock : lock
+        @checks = @locks || @settings.lock != false
+        @wait = (wait || @settings[:lock_wait]).to_f
+        @route = pattern || "#{request.request_method} #{request.path}"
+        @own_keys = []
       end
 
-      def locks? = @locks
+      def locks? = @locks == true
 
-      # In seconds.
-      def wait = (@wait || @settings[:lock_wait] || (@settings[:timeout].to_f * 0.9)).to_f
+      # Reads the session like Client#get, after the wait for the lock or the turn.
+      def open(id, **read)
+        return @client.lock(id, @wait, **read) if locks?
 
-      # Whether a save without the lock fails rather than overwrite another change.
-      def forbids_overwrites? = @forbids_overwrites
-
-      # For a request that acts under the lock of another one, or has already responded.
-      def without_lock
-        @locks = @forbids_overwrites = false
-        self
+        @client.get(id, **read, **(@locks.nil? ? { turn: @route, wait: @client.wait_option } : {}))
       end
+
+      # The options with which a save fails rather than overwrite another change. Empty if the last write wins.
+      def check
+        return {} unless @checks
+
+        keys = JSON.generate([*Payload::OWN_KEYS, *@settings[:last_write_wins], *@own_keys])
+        # A path could hold a secret.
+        advice = "Route: #{pattern || @request.request_method}. Lock the route, or list the key in last_write_wins."
+        { check: true, lastwins: keys, wait: @client.wait_option(@wait), route: @route, advice: }
+      end
+
+      # A request does not conflict with the saves of its own sub-requests.
+      def exempt(keys) = (@own_keys |= keys)
+
+      # For a request that acts under the turn of another one, or has already responded.
+      def take_nothing = (@locks = false)
+
+      # For a request that acts under the lock of another one.
+      def share_lock = (@locks = @checks = false)
 
       def warn_if_changed(options)
         return if choice_in(options) == @choice
@@ -44,6 +64,14 @@ module Holdfast
       private
 
       def choice_in(options) = %i[lock lock_wait].map { |name| options&.[](name) }
+
+      def listed? = @settings[:lock_paths].any? { |path| @request.path.squeeze('/').start_with?(path) }
+
+      # Rails and Sinatra know the route once they have dispatched the request.
+      def pattern
+        action = @request.get_header('action_dispatch.request.path_parameters')&.values_at(:controller, :action)
+        action&.all? ? "#{@request.request_method} /#{action.join('/')}" : @request.get_header('sinatra.route')
+      end
     end
   end
 end

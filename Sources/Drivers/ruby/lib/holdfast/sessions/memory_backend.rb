@@ -8,7 +8,9 @@ module Holdfast
     # The memory:// backend: the session commands that this gem sends, within one process.
     class MemoryBackend
       VALUE_COUNTS = { 'REASON' => 0, 'NOTOUCH' => 0, 'ANYIP' => 0, 'FULL' => 0, 'LOGIN' => 0,
-                       'GET' => 0, 'UNLOCK' => 0, 'BIND' => 2, 'LIMIT' => 2 }.freeze
+                       'OPEN' => 0, 'UNLOCK' => 0, 'CHECK' => 0, 'DRYRUN' => 0, 'BIND' => 2, 'LIMIT' => 2 }.freeze
+      TURN_MILLISECONDS = 1000
+      TURN_WAIT_MILLISECONDS = 5000
       TOMBSTONE_MILLISECONDS = 60_000
       QUEUED_EVENTS_MAX = 10_000
 
@@ -59,9 +61,9 @@ module Holdfast
         when 'SESSION.KILL' then kill(first, rest.first)
         when 'SESSION.LOGOUTALL' then log_out_all(first, rest[1])
         when 'SESSION.LOGIN' then ['ok', 0, 'fail', count_failure(first)]
-        when 'SESSION.LOCK' then lock(first, parse(rest))
+        when 'SESSION.LOCK' then get(first, parse(rest))
         when 'SESSION.EXTEND' then extend_lock(first, *rest)
-        when 'SESSION.UNLOCK' then unlock(first, rest.first)
+        when 'SESSION.UNLOCK' then unlock(rest.first)
         when 'GET' then nil # There is no previous store to migrate from.
         else refuse("ERR memory:// does not implement #{name}")
         end
@@ -125,29 +127,52 @@ module Holdfast
       end
 
       def get(id, options)
+        await_release(id, options[:wait]) if options[:open]
+        free?([:turn, id], TURN_WAIT_MILLISECONDS) if options[:turn]
         entry = find(id, options)
         apply(entry, options) unless options[:notouch]
+        if options[:open] || options[:turn]
+          token = options[:open] ? lock(id, options[:ttl].to_i) : lock([:turn, id], TURN_MILLISECONDS)
+          return [entry.data, entry.version, entry.user, time_left(entry), nil, 0, token, 0]
+        end
         [entry.data, entry.version, entry.user, time_left(entry), nil,
          entry.created, entry.seen, entry.deadline, nil, entry.ip, entry.meta, entry.handle]
       end
 
-      def conflict?(id, entry, options)
-        refuse('LOCKLOST the lock has expired') if options[:token] && options[:token] != @locks.dig(id, 0)
+      def conflict?(entry, options)
         return false if options[:version].nil? || options[:version].to_i == entry.version
 
         options.key?(:merge) or refuse("CONFLICT #{entry.version} is the current version")
       end
 
       def set(id, data, options)
+        is_checked = options[:check] && options.fetch(:token, '') != @locks.dig(id, 0)
+        await_release(id, options[:wait]) if is_checked
+        if is_checked && @tombstones.dig(id, 0) == 'regenerated'
+          refuse('LOCKBUSY another request has given the session a new ID; nothing was written')
+        end
         entry = find(id)
-        entry.data = conflict?(id, entry, options) ? Payload.merge(data, options[:merge], entry.data) : data
-        unlock(id, options[:token]) if options[:unlock]
+        refuse_overlap(data, entry.data, options) if is_checked
+        return entry.version if options[:dryrun]
+
+        entry.data = conflict?(entry, options) ? Payload.merge(data, options[:merge], entry.data) : data
+        unlock(options[:token]) if options[:unlock]
         apply(entry, {}).version += 1
+      end
+
+      # Two requests may agree on a string, a boolean or a removal.
+      def refuse_overlap(mine, theirs, options)
+        keys = [mine, theirs].map { Payload.changed_keys(_1, options[:merge]) }.reduce(:&)
+        key = (keys - JSON.parse(options[:lastwins])).find do |name|
+          own, other = [mine, theirs].map { JSON.parse(_1)[name] }
+          own != other || [Numeric, Enumerable].any? { own.is_a?(_1) }
+        end
+        refuse("LOCKBUSY another request has also changed the key #{key.to_json}; nothing was written") if key
       end
 
       def regenerate(id, options)
         entry = find(id, options).dup
-        conflict?(id, entry, options)
+        conflict?(entry, options)
         if options[:data]
           entry.data = options[:data]
           entry.version += 1
@@ -182,14 +207,20 @@ module Holdfast
         [ids.size, 'confirmed']
       end
 
-      def lock(id, options)
-        deadline = now + options[:wait].to_i
-        while (expiry = @locks.dig(id, 1)) && expiry > now
-          refuse('LOCKBUSY the session is locked') if now >= deadline
+      # Waits until nobody holds the lock or turn of this name, and returns whether that was in time.
+      def free?(name, milliseconds)
+        deadline = now + milliseconds
+        while (expiry = @locks.dig(name, 1)) && expiry > now
+          return false if now >= deadline
+
           @unlocked.wait(@mutex, [[expiry, deadline].min - now, 1].max / 1000.0)
         end
-        @locks[id] = [SecureRandom.hex(12), now + options[:ttl].to_i]
+        true
       end
+
+      def await_release(id, wait) = free?(id, wait.to_i) || refuse('LOCKBUSY the lock is held by another request')
+
+      def lock(name, milliseconds) = (@locks[name] = [SecureRandom.hex(12), now + milliseconds]).first
 
       def extend_lock(id, token, milliseconds)
         return 0 unless @locks.dig(id, 0) == token
@@ -198,10 +229,9 @@ module Holdfast
         1
       end
 
-      def unlock(id, token)
-        return 0 unless @locks.dig(id, 0) == token
+      def unlock(token)
+        return 0 unless @locks.reject! { |_, (held, _)| held == token }
 
-        @locks.delete(id)
         @unlocked.broadcast
         1
       end

@@ -39,13 +39,10 @@ module Holdfast
         nil
       end
 
-      # The two new values of each key of `base` that both `mine` and `theirs` have changed. All three are JSON objects.
-      def self.collisions(mine, base, theirs)
-        mine, base, theirs = [mine, base, theirs].map { |text| JSON.parse(text) }
-        ((mine.keys | base.keys) - OWN_KEYS).filter_map do |key|
-          values = [mine[key], theirs[key]]
-          values if values.none? { |value| value.eql?(base[key]) }
-        end
+      # The keys in which two JSON objects differ.
+      def self.changed_keys(mine, base)
+        mine, base = [mine, base].map { |text| JSON.parse(text) }
+        (mine.keys | base.keys).reject { |key| mine[key].eql?(base[key]) }
       end
 
       # Applies the difference between `base` and `mine` to `theirs`, key by key. All four are JSON objects.

@@ -122,6 +122,7 @@ class HoldfastSession < Rack::Session::Abstract::PersistedSecure
     nesting.note_inherited_data
     request.get_header('rack.session').extend(ClearRevokesId)
     status, headers, body = app.call(request.env)
+    visit.note_response
     error = visit.outage || visit.rejection
     raise error if error && status == 500
 

@@ -22,7 +22,7 @@ module Holdfast
       end
 
       # The lock stays with the original.
-      def initialize_copy(_original) = (@lock = @forbids_overwrites = nil)
+      def initialize_copy(_original) = (@lock = nil)
 
       def users = [*user, *@client.settings.users_in(data), *LinkedLogins.ids_in(data, @client.settings).keys]
 
@@ -36,10 +36,15 @@ module Holdfast
       # Allows a new session after a superseded id. That is safe because the request has seen none of the old data.
       def start_over = (@state = :new if superseded?)
 
-      # Whether a guest's data is from before the wait for the lock, during which another request changed the id.
+      # Whether a guest's data is from before the wait, during which another request changed the id.
       def former_guest? = @has_former_data && stored? && users.empty?
 
-      def locked? = !@lock.nil?
+      def locked? = @lock&.exclusive? == true
+
+      def turn? = @lock&.exclusive? == false
+
+      # Records that a sub-request has changed these keys.
+      def exempt(keys) = @policy&.exempt(keys)
 
       # Keeps a write from releasing the lock.
       def keep_lock = (@keeps_lock = true)
@@ -57,23 +62,17 @@ module Holdfast
 
       # Reads a session, and returns false if its id is unknown. Unless it is usable, the record keeps its fresh id.
       def load(cookie_id, ip:, lock:)
-        @forbids_overwrites = lock.forbids_overwrites?
-        former = nil
-        read = { ip:, slide: SLIDE_SECONDS }
-        if lock.locks?
-          @lock = Lock.acquire(@client, cookie_id, lock.wait, **read) do
-            former = @client.get(cookie_id, ip:, notouch: true)
-          end
+        @policy = lock
+        stored = lock.open(cookie_id, ip:, slide: SLIDE_SECONDS)
+        if stored.is_a?(Client::Stored)
+          @lock = Lock.new(@client, cookie_id, stored.token, is_exclusive: lock.locks?) if stored.token
+          @has_former_data = stored.former
         end
-        stored = @lock&.session || @client.get(cookie_id, **read)
-        # The request continues with what it read before another one changed the id.
-        @has_former_data = stored == :superseded && former.is_a?(Client::Stored) && !former.id
-        stored = former if @has_former_data
         @state = :superseded if stored == :superseded
         adopt(stored, cookie_id) if stored.is_a?(Client::Stored)
         !stored.nil?
       ensure
-        unlock if @has_former_data || !stored?
+        unlock unless stored?
       end
 
       def create(text, **options)
@@ -85,12 +84,13 @@ module Holdfast
       # Releases the lock if it succeeds. The version stays, because Holdfast may have merged changes that this request
       # has not seen.
       def write(text)
-        return saved(text, @version).tap { unlock unless @keeps_lock } if merge(text)
+        return @state = :gone unless set(text, version: @version, merge: @text, **check)
 
-        if @has_former_data
-          @client.settings.log("a request's changes were not stored, because the session's id changed while it waited")
+        CurrentRequest.visits.filter_map(&:record).each do |other|
+          other.exempt(Payload.changed_keys(text, @text)) if other.id == id && !other.equal?(self)
         end
-        @state = :gone
+        saved(text, @version)
+        unlock unless @keeps_lock
       end
 
       # Changes the id and the data in one step. The record is gone afterward if the session was revoked.
@@ -105,7 +105,7 @@ module Holdfast
           stored = @client.get(id, ip: options[:ip]) if result == :conflict
           return @state = :gone unless stored.is_a?(Client::Stored) && Payload.parse(stored.data)
 
-          check_overwrite(text, stored)
+          @client.set(id, text, version: @version, merge: @text, **check, dryrun: true) unless locked? || check.empty?
           version = stored.version
           data = Payload.merge(text, @text, stored.data)
         end
@@ -134,42 +134,10 @@ module Holdfast
 
       private
 
-      # The daemon's merge reports no overwrite, so a change is first compared with the stored data. Returns false if
-      # the session is gone.
-      def merge(text)
-        version = @version
-        data = text
-        HoldfastSession::MERGES_MAX.times do
-          return set(data, version:)
-        rescue Error => e
-          raise unless e.code == 'CONFLICT'
-
-          stored = @client.look_up(id)
-          is_readable = stored.is_a?(Client::Stored) && Payload.parse(stored.data)
-          check_overwrite(text, stored) if is_readable
-          return set(text, version: @version, merge: @text) unless is_readable && lacks_lock?
-
-          version = stored.version
-          data = Payload.merge(text, @text, stored.data)
-        end
-        raise SessionBusyError, 'LOCKBUSY too many requests are writing this session'
-      end
+      def check = @policy&.check || {}
 
       def set(data, **options)
         @lock && !@keeps_lock ? @lock.write(id, data, **options) : @client.set(id, data, **options, token: @lock&.token)
-      end
-
-      def lacks_lock? = @forbids_overwrites && !@lock
-
-      def check_overwrite(text, stored)
-        collisions = Payload.collisions(text, @text, stored.data)
-        return if collisions.empty?
-        # Equal values count too: two increments of a counter store the same number.
-        raise SessionBusyError, 'LOCKBUSY another request changed the same session key meanwhile' if lacks_lock?
-        return if collisions.all? { |mine, theirs| mine == theirs }
-
-        @client.settings.warn_once('two requests had a conflict over one session key, and the earlier change was ' \
-                                   'overwritten; set the option lock, and lock wherever the session changes')
       end
 
       def adopt(stored, cookie_id)

@@ -33,8 +33,14 @@ module Holdfast
         timeout: [25, *positive],
         idle_seconds: [nil, *positive],
         days: [nil, *positive],
-        lock: [false, *one_of.call('true', 'false')],
-        lock_wait: [nil, 'a number of seconds from 0 to 3600', LockPolicy.method(:wait?)],
+        lock: [nil, *one_of.call('true', 'false')],
+        lock_wait: [5, 'a number of seconds from 0 to 3600', LockPolicy.method(:wait?)],
+        lock_paths: [[], 'an array of paths that start with /', lambda { |value|
+          value.is_a?(Array) && value.all? { |path| path.is_a?(String) && path.start_with?('/') }
+        }],
+        last_write_wins: [[], 'an array of session keys', lambda { |value|
+          value.is_a?(Array) && value.all? { |key| key.is_a?(String) || key.is_a?(Symbol) }
+        }],
         limit: [nil, 'an integer from 1 to 10000', ->(value) { value.is_a?(Integer) && value.between?(1, 10_000) }],
         limit_policy: [:evict, *one_of.call('evict', 'reject')],
         bind: [:off, *one_of.call('off', 'report', 'enforce')],
@@ -123,7 +129,8 @@ module Holdfast
         uri.query.to_s[/(?:\A|&)db=(\d+)/, 1] || (uri.path.to_s[%r{\A/(\d+)}, 1] unless uri.scheme == 'unix')
       end
 
-      def lock? = self[:lock].to_s == 'true'
+      # Nil means that requests take turns.
+      def lock = (self[:lock].to_s == 'true' unless self[:lock].nil?)
 
       def rejects? = !self[:limit].nil? && self[:limit_policy].to_s == 'reject'
 

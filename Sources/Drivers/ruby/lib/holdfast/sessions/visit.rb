@@ -43,12 +43,19 @@ module Holdfast
         restore_lifetime(@record) if @record
       end
 
+      # Rack may now load the session only to renew its cookie, which needs neither the lock nor a turn.
+      def note_response = (@has_responded = true)
+
+      # Releases the lock or turn. Changes are still saved with the response.
+      def release
+        note_response
+        @record&.unlock
+      end
+
       def finished? = @is_finished == true
 
       # Whether the app has replaced the session with one that is not stored, as Rails' :null_session does.
       def disabled? = !session.equal?(@own_session) && @request.session_options[:skip]
-
-      def locks?(id) = @record&.locked? && read?(id)
 
       def read?(id) = !@record.nil? && [@cookie_id, @record.id].include?(id)
 
@@ -217,11 +224,12 @@ module Holdfast
 
       def read(cookie_id)
         @cookie_id = cookie_id
-        @lock_policy = LockPolicy.new(settings, request_options)
-        # A sub-request would wait for the lock of its own outer request.
-        is_covered = CurrentRequest.visits.any? { |visit| visit.locks?(cookie_id) }
-        lock = @is_finished || is_covered ? @lock_policy.without_lock : @lock_policy
-        record = Loader.new(client, @request, attributes, lock:, &@new_id).load(cookie_id)
+        @lock_policy = LockPolicy.new(client, @request, request_options)
+        # A sub-request would wait for its own outer request.
+        outer = CurrentRequest.visits.select { |visit| visit.read?(cookie_id) }.map(&:record)
+        @lock_policy.share_lock if outer.any?(&:locked?)
+        @lock_policy.take_nothing if @has_responded || @is_finished || (outer.any?(&:turn?) && !@lock_policy.locks?)
+        record = Loader.new(client, @request, attributes, lock: @lock_policy, &@new_id).load(cookie_id)
         record = @nesting.record_to_use(record, cookie_id)
         @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
         restore_lifetime(record)
