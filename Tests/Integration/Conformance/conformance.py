@@ -22,7 +22,8 @@ from registry import SCENARIOS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PACKAGE_TESTS = "package tests"
-for subject in ("lifecycle", "concurrency", "features", "connections", "namespaces", "locks", "defaults", "visits"):
+for subject in ("lifecycle", "concurrency", "features", "connections", "namespaces", "locks", "parallel", "defaults",
+                "visits"):
     importlib.import_module(f"scenarios_{subject}")
 
 

@@ -3,6 +3,7 @@
 
 On a cluster, it also migrates slots before and after the crash.
 """
+import collections
 import contextlib
 import functools
 import itertools
@@ -35,22 +36,28 @@ class Visitor(threading.Thread):
 
 
 class Shopper(Visitor):
-    """Adds to one cart in parallel requests, on two hosts."""
+    """Adds to one cart in parallel requests, on two hosts. Only without the lock may an addition get status 503."""
 
-    def __init__(self, site, apps, additions):
+    def __init__(self, site, apps, additions, route):
         super().__init__(site, apps[0])
-        self.additions = additions
-        self.tabs = [self.browser.copy(apps[number % 2], route="/patient")
+        self.additions, self.refused = additions, 0
+        self.statuses = {200} if route == "/patient" else {200, 503}
+        self.tabs = [self.browser.copy(apps[number % 2], route=route)
                      for number in range(max(2, min(10, additions // 10)))]
 
     def run(self):
-        numbers = itertools.count()
+        statuses = []
         try:
-            while not self.stopping.wait(0.5) or self.written * len(self.tabs) < self.additions:
-                concurrently(*(functools.partial(tab.do, ["append", "cart", f"{next(numbers)} "], timeout=60)
-                               for tab in self.tabs))
-                self.written += 1
-            expect(sorted(map(int, self.browser.get("cart").split())), list(range(next(numbers))), "the cart")
+            while not self.stopping.wait(0.5) or len(statuses) < self.additions:
+                statuses += [response.status for response in concurrently(*(
+                    functools.partial(tab.request, ["append", "cart", f"{number} "], timeout=60)
+                    for number, tab in enumerate(self.tabs, len(statuses))))]
+                self.written += 200 in statuses[-len(self.tabs):]
+            expect(set(statuses) - self.statuses, set(), "the unexpected statuses")
+            cart = collections.Counter(map(int, self.browser.get("cart").split()))
+            expect([number for number, status in enumerate(statuses) if cart[number] not in (1, status == 200)], [],
+                   "the lost or repeated items")
+            self.refused = statuses.count(503)
         except Failure as failure:
             self.failure = f"{str(failure)[:2000]}\n{self.browser.app.log()[-2000:]}"
 
@@ -79,12 +86,13 @@ def run(lab, frameworks, additions):
         sites = [stack.enter_context(Site(lab, framework, deployment.socket, 0)) for framework in frameworks]
         # Starting the apps takes all the CPU time, so the sentinels come afterward.
         sockets = deployment.socket, os.path.join(deployment.folder, "second.sock")
-        apps = [[site.app(), *(site.app(url=path, lock=1, lock_wait=0) for path in sockets)] for site in sites]
+        apps = [[site.app(lock=1, lock_wait=0), *(site.app(url=path) for path in sockets)] for site in sites]
         deployment.start()
         start_daemon(deployment, "second", deployment.backend_options())
         # A failover must only pause a request, even if it may not wait for a lock.
-        groups = [[Visitor(site, default), Visitor(site, locking[0]), Shopper(site, locking, additions)]
-                  for site, (default, *locking) in zip(sites, apps, strict=True)]
+        groups = [[Visitor(site, defaults[0]), Visitor(site, locking),
+                   *(Shopper(site, defaults, additions, route) for route in ("/patient", "/do"))]
+                  for site, (locking, *defaults) in zip(sites, apps, strict=True)]
         visitors = list(itertools.chain(*groups))
         for visitor in visitors:
             visitor.start()
@@ -95,5 +103,7 @@ def run(lab, frameworks, additions):
             visitor.stopping.set()
         for visitor in visitors:
             visitor.join()
+    print("Additions without the lock that got status 503:",
+          {framework.name: group[-1].refused for framework, group in zip(frameworks, groups, strict=True)}, flush=True)
     return {framework.name: next((visitor.failure for visitor in group if visitor.failure), None)
             for framework, group in zip(frameworks, groups, strict=True)}

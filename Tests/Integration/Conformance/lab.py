@@ -28,7 +28,7 @@ def start_daemon(processes, name, backend, *settings):
 
 
 class Lab:
-    """A generated deployment with a daemon, a second daemon whose Redis is down, and a relay that never replies."""
+    """A generated deployment with two daemons, a third one whose Redis is down, and a relay that never replies."""
 
     def __init__(self, is_cluster):
         self.is_cluster = is_cluster
@@ -47,6 +47,8 @@ class Lab:
                                    f"tcp.address=127.0.0.1:{self.tcp_port}",
                                    f"tcp.passwordFile={self.path('password')}", *settings)
         topology.wait_until("the daemon", lambda: topology.ask(self.socket, "SET", "ready", 1, "EX", 60))
+        self.second_socket = start_daemon(self.processes, "second", self.processes.backend_options(), *settings)
+        topology.wait_until("the second daemon", lambda: topology.ask(self.second_socket, "SET", "ready", 1, "EX", 60))
         unreachable = ["--cluster" if is_cluster else "--redis", f"127.0.0.1:{self.processes.free_port()}"]
         self.masterless = start_daemon(self.processes, "masterless", unreachable, "failover.waitMilliseconds=0")
         self.silent = Relay(self.path("silent.sock"), self.socket, answers=False)

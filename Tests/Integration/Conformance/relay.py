@@ -60,6 +60,6 @@ class Relay:
     def _replies(self, server, client):
         with contextlib.suppress(OSError):
             while data := server.recv(65536):
-                if token := re.search(rb"[0-9a-f]{32}:\d+", data):
+                if token := re.search(rb"[0-9a-f]{32,64}:\d+", data):
                     self.token = token[0]
                 client.sendall(data)

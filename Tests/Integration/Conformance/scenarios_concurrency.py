@@ -31,8 +31,8 @@ def concurrent_writes_with_the_lock_lose_nothing(site):
 
 
 @scenario(unless="locks")
-def a_slow_write_keeps_other_changes(site):
-    browser = site.browser()
+def with_the_lock_off_the_last_write_to_a_key_wins(site):
+    browser = site.browser(site.app(lock=0))
     browser.do(["set", "kept", "1"], ["set", "gone", "1"], ["set", "both", "1"], ["set", "mine", "1"])
     with site.paused(browser.copy(), [["get", "kept"]], [["set", "both", "slow"], ["delete", "mine"]]) as slow:
         browser.do(["set", "kept", "2"], ["delete", "gone"], ["set", "both", "quick"], ["set", "new", "1"])
@@ -81,8 +81,8 @@ def a_request_that_overlaps_a_login_sends_no_cookie(site):
     browser.do(["set", "a", "1"])
     with site.paused(browser.copy(), [["get", "a"]], [["set", "b", "2"]]) as slow:
         browser.do(["login", user])
-    expect((slow.result().status, site.cookie in slow.result().cookies), (200, False),
-           "the status, and a cookie header")
+    expect((slow.result().status, site.cookie in slow.result().cookies), (503, False),
+           "the status of the lost change, and a cookie header")
     expect(browser.user(), user, "the user")
 
 

@@ -7,7 +7,7 @@ from browser import expect
 from lab import topology
 from registry import scenario
 
-SHORTCUTS = (b"GET", b"UNLOCK", b"NOWAIT")
+SHORTCUTS = (b"OPEN", b"TURN", b"UNLOCK")
 
 
 def recorded_app(site):
@@ -34,21 +34,18 @@ def check_page_view_cost(site, app, relay, locks=False):
     values = itertools.count(2)
 
     def check(expected, what, steps):
-        # On a busy machine, the grant can come without the session.
-        for _ in range(20):
-            if (found := commands_of(browser, relay, *steps())) != [expected[0], "GET", *expected[1:]] or not locks:
-                break
-        expect(found, expected, f"the commands for {what}")
+        expect(commands_of(browser, relay, *steps()), expected, f"the commands for {what}")
 
     if "eager" not in site.traits:
         expect(commands_of(browser, relay, ["get", "a"]), [], "the commands for a visitor with nothing to store")
     expect(commands_of(browser, relay, ["set", "a", "1"]), ["CREATE"], "the commands for a first write")
     browser.do(["login", site.new_user()])
-    # The first page after a login may update the framework's own bookkeeping.
+    # A change makes the route take turns. The next page may update the framework's own bookkeeping.
+    browser.do(["set", "b", "1"])
     browser.do(["user"], ["get", "a"], ["get", "b"])
-    check(["LOCK GET", "UNLOCK NOWAIT"] if locks else ["GET"], "reads", lambda: [["user"], ["get", "a"], ["get", "b"]])
-    check(["LOCK GET", "SET UNLOCK"] if locks else ["GET", "SET"], "writes",
-          lambda: [["set", key, str(next(values))] for key in "ab"])
+    opening = "LOCK OPEN" if locks else "GET TURN"
+    check([opening, "UNLOCK"], "reads", lambda: [["user"], ["get", "a"], ["get", "b"]])
+    check([opening, "SET UNLOCK"], "writes", lambda: [["set", key, str(next(values))] for key in "ab"])
 
 
 @scenario(daemon=True)

@@ -79,10 +79,10 @@ def by_default_an_equal_change_fails_after_a_lost_lock(site: Site) -> None:
 @scenario(daemon=True, unless="readOnlyUnlocked")
 def by_default_an_equal_change_fails_on_a_route_without_the_lock(site: Site) -> None:
     browser = impatient_visitor(site)
-    with site.paused(browser.copy(route="/unlocked"), [["append", "cart", "x"]]) as unlocked:
-        browser.do(["append", "cart", "x"])
-    expect_outage(unlocked.result(), "the second of two equal additions")
-    expect(browser.get("cart"), "x", "the cart")
+    with site.paused(browser.copy(route="/unlocked"), [["count", "items"]]) as unlocked:
+        browser.do(["count", "items"])
+    expect_outage(unlocked.result(), "the second of two equal increments")
+    expect(browser.do(["count", "items"]), [2], "the next count")
 
 
 @scenario()

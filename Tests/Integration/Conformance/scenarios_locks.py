@@ -28,9 +28,11 @@ def expect_busy(site, browser):
 
 def has_waiter(site):
     """Whether a request has begun to wait for the lock since the recorder was last emptied."""
-    names = [command[0] for command in site.recorder.commands]
-    return b"SESSION.GET" in names and (
-        "queuesInProcess" in site.traits or b"SESSION.LOCK" in names[names.index(b"SESSION.GET"):])
+    if not any(command[0] == b"SESSION.LOCK" and command[command.index(b"WAIT") + 1] != b"0"
+               for command in site.recorder.commands):
+        return False
+    # The daemon reads the session when the command arrives. These round trips to Redis let that read finish.
+    return all(site.lab.ask("SET", "ready", 1, "EX", 60) for _ in range(3))
 
 
 def queue(site, pool, browser, *steps):
@@ -51,15 +53,6 @@ def parallel_additions_lose_nothing(site):
     browser = site.logged_in(site.new_user(), locking_app(site))
     concurrently(*(functools.partial(browser.copy().do, ["append", "cart", str(item)]) for item in range(10)))
     expect(sorted(browser.get("cart")), list("0123456789"), "the cart")
-
-
-@scenario(unless="locks")
-def an_overwritten_change_is_logged(site):
-    browser = site.browser()
-    browser.do(["set", "cart", ""])
-    with site.paused(browser.copy(), [["get", "cart"]], [["append", "cart", "a"]]):
-        browser.do(["append", "cart", "b"])
-    topology.wait_until("a logged conflict", lambda: "conflict" in browser.app.log(), 10.0)
 
 
 @scenario(daemon=True)
@@ -128,8 +121,10 @@ def a_waiting_request_sees_the_session_before_its_new_id(site):
         browser = impatient_visitor(site, ["append", "cart", "a"], *before)
         old = browser.copy(route="/patient")
         with ThreadPoolExecutor(3) as pool, site.paused(browser, [["user"]], [change, ["set", "secret", "1"]]):
-            waiting = [queue(site, pool, old.copy(), ["user"], ["get", "cart"], ["get", "secret"], *steps)
-                       for steps in ([], [["set", "planted", "1"]], [["rotate"]] if before else [])]
+            planting, *waiting = [queue(site, pool, old.copy(), ["user"], ["get", "cart"], ["get", "secret"], *steps)
+                                  for steps in ([["set", "planted", "1"]], [], [["rotate"]] if before else [])]
+        expect((planting.result().status, site.cookie in planting.result().cookies), (503, False),
+               "the status of a change, and a cookie header")
         for future in waiting:
             expect(results(future)[:3], [user if before else None, "a", None], f"the session before {change[0]}")
             expect(site.cookie in future.result().cookies, False, "a cookie header")

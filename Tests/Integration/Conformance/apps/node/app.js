@@ -19,7 +19,9 @@ const store = new HoldfastStore({
   password: env.APP_PASSWORD,
   protocol: number(env.APP_PROTOCOL),
   timeoutSeconds: number(env.APP_TIMEOUT),
-  lock: env.APP_LOCK === '1',
+  lock: env.APP_LOCK && env.APP_LOCK === '1',
+  lockPaths: ['/listed'],
+  lastWriteWins: ['free'],
   lockWaitSeconds: number(env.APP_LOCK_WAIT),
   limit: number(env.APP_LIMIT),
   limitPolicy: env.APP_LIMIT_POLICY,
@@ -51,6 +53,7 @@ const actions = {
   revoke: (request, handle) => store.revoke(request.user, handle),
   logoutOthers: (request) => store.logoutOthers(request),
   logoutEverywhere: (_, user) => store.logoutEverywhere(user),
+  release: ({ session: current }) => promisify(current.save).call(current),
   gate: (_, name) => gate(name),
   stream(request, name) {
     request.res.write(' ');
@@ -61,6 +64,7 @@ const actions = {
 const queries = {
   get: (request, key) => request.session[key],
   render: (request, key) => request.session[key],
+  count: (request, key) => { request.session[key] = (request.session[key] ?? 0) + 1; return request.session[key]; },
   user: (request) => request.user,
   devices: (request) => store.devices(request.user, request),
   loginFailed: (request, user) => store.countFailedLogin(user, request),
@@ -86,7 +90,7 @@ app.use(env.APP_LEGACY === '1'
   ? session({ ...cookieOptions, resave: false, saveUninitialized: false, store: legacyStore(env.APP_URL) })
   : store.middleware(cookieOptions));
 app.use(passport.session());
-app.get(['/do', '/unlocked', '/patient'], (request, response, next) => {
+app.get(['/do', '/page', '/listed', '/unlocked', '/patient'], (request, response, next) => {
   run(request).then((results) => response.end(JSON.stringify(results)), next);
 });
 app.listen(env.APP_PORT, '127.0.0.1');

@@ -10,7 +10,7 @@ use Holdfast\Sessions;
 
 require_once __DIR__ . '/vendor/autoload.php';
 
-/** @return array<string, ?string> */
+/** @return array<string, mixed> */
 function holdfastSettings(): array
 {
     $settings = [];
@@ -20,6 +20,8 @@ function holdfastSettings(): array
     }
     $settings['namespace'] ??= getenv('APP_NAMESPACE') === false ? '-' : null;
     $settings['lock_wait'] = is_numeric($wait = getenv('APP_LOCK_WAIT')) ? $wait : null;
+    $settings['lock'] = getenv('APP_LOCK') === '0' ? false : $settings['lock'];
+    $settings += ['lock_paths' => ['/listed'], 'last_write_wins' => ['free']];
     // The server's workers share no memory.
     if ($settings['url'] === 'memory://') {
         $settings['url'] = 'file://' . getenv('APP_GATES') . '/sessions';
@@ -56,6 +58,10 @@ function runSteps(string $json, array $actions, ?Sessions $sessions): Closure
     $actions += [
         'render' => $actions['get'],
         'append' => fn (string $key, string $text) => $actions['set']($key, $actions['get']($key) . $text),
+        'count' => function (string $key) use ($actions): int {
+            $actions['set']($key, $actions['get']($key) + 1);
+            return $actions['get']($key);
+        },
         'expire' => fn (int $seconds) => $sessions->expireAfter($seconds),
         'devices' => fn () => $sessions->devices(),
         'revoke' => fn (string $handle) => $sessions->revoke($handle),
@@ -70,7 +76,8 @@ function runSteps(string $json, array $actions, ?Sessions $sessions): Closure
     foreach (json_decode($json) as $arguments) {
         $name = array_shift($arguments);
         $result = $actions[$name](...$arguments);
-        $results[] = in_array($name, ['get', 'render', 'user', 'devices', 'loginFailed'], true) ? $result : null;
+        $isQuery = in_array($name, ['get', 'render', 'count', 'user', 'devices', 'loginFailed'], true);
+        $results[] = $isQuery ? $result : null;
         $gate = $name === 'stream' ? $arguments[0] : null;
     }
     return function () use ($results, $gate): void {

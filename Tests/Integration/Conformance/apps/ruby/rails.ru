@@ -24,7 +24,7 @@ class ConformanceApp < Rails::Application
   end
   routes.append do
     get '/ready', to: ->(_) { [200, {}, []] }
-    Steps::ROUTES.each_key { |path| get path, to: 'steps#index' }
+    Steps::ROUTES.each_key { |path| get path, to: "steps##{path == '/page' ? 'page' : 'index'}" }
   end
 end
 
@@ -54,6 +54,8 @@ class StepsController < ActionController::Base
     headers['Last-Modified'] = Time.now.httpdate
     self.response_body = body
   end
+
+  def page = index
 end
 
 run ConformanceApp

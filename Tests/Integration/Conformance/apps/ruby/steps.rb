@@ -6,13 +6,14 @@ require 'warden'
 
 # The conformance protocol's steps, with Rack's session and Warden. The Rails app overrides what Rails does differently.
 class Steps
-  ROUTES = { '/do' => {}, '/unlocked' => { lock: false }, '/patient' => { lock_wait: 20 } }.freeze
+  ROUTES = { '/do' => {}, '/page' => {}, '/listed' => {}, '/unlocked' => { lock: false },
+             '/patient' => { lock: true, lock_wait: 20 } }.freeze
 
   def self.store_options
     { url: ENV.fetch('APP_URL'), password: ENV.fetch('APP_PASSWORD', nil), protocol: ENV['APP_PROTOCOL']&.to_i,
-      timeout: ENV['APP_TIMEOUT']&.to_f, idle_seconds: ENV['APP_IDLE']&.to_i, lock: ENV.key?('APP_LOCK'),
+      timeout: ENV['APP_TIMEOUT']&.to_f, idle_seconds: ENV['APP_IDLE']&.to_i, lock: ENV['APP_LOCK']&.eql?('1'),
       limit: ENV['APP_LIMIT']&.to_i, limit_policy: ENV.fetch('APP_LIMIT_POLICY', nil), bind: ENV.fetch('APP_BIND', nil),
-      session_namespace: ENV.fetch('APP_NAMESPACE', '-'),
+      session_namespace: ENV.fetch('APP_NAMESPACE', '-'), lock_paths: ['/listed'], last_write_wins: ['free'],
       lock_wait: ENV['APP_LOCK_WAIT']&.to_f, migrate: ENV.key?('APP_MIGRATE') && { namespace: 'sess', database: 2 } }
   end
 
@@ -46,6 +47,7 @@ class Steps
     case name
     when 'get' then session[argument]
     when 'render' then render(argument)
+    when 'count' then session[argument] = session[argument].to_i + 1
     when 'user' then warden.user
     when 'devices' then HoldfastSession.devices(warden.user, current: @env).map { _1.merge(userAgent: _1[:user_agent]) }
     when 'loginFailed' then HoldfastSession.count_failed_login(argument, @env)
@@ -57,6 +59,7 @@ class Steps
 
   def act(name, argument, value)
     case name
+    when 'release' then HoldfastSession.release(@env)
     when 'set' then session[argument] = value
     when 'append' then session[argument] = "#{session[argument]}#{value}"
     when 'delete' then session.delete(argument)

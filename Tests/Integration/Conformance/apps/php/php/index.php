@@ -29,7 +29,7 @@ if (getenv('APP_LEGACY')) {
 try {
     $respond = runSteps($_GET['steps'], [
         'get' => fn (string $key) => $_SESSION[$key] ?? null,
-        'set' => fn (string $key, string $value) => $_SESSION[$key] = $value,
+        'set' => fn (string $key, mixed $value) => $_SESSION[$key] = $value,
         'delete' => function (string $key): void {
             unset($_SESSION[$key]);
         },
@@ -38,6 +38,7 @@ try {
         'logout' => fn () => $sessions->logout(),
         'rotate' => fn () => session_regenerate_id(),
         'clear' => fn () => session_unset(),
+        'release' => fn () => session_write_close(),
         'stream' => fn () => session_write_close(),
     ], $sessions);
     $respond();

@@ -13,10 +13,11 @@ MIGRATES = "APP_MIGRATE" in os.environ
 LEGACY_DATABASE = 2
 LEGACY_URL = f"unix://{os.environ['APP_URL']}?db={LEGACY_DATABASE}"
 
-_TYPES = {"url": str, "password": str, "protocol": int, "timeout": float, "lock": bool, "lock_wait": float,
-          "limit": int, "limit_policy": str, "bind": str, "namespace": str}
+_TYPES = {"url": str, "password": str, "protocol": int, "timeout": float, "lock": "1".__eq__,
+          "lock_wait": float, "limit": int, "limit_policy": str, "bind": str, "namespace": str}
 OPTIONS = {name: kind(os.environ[f"APP_{name.upper()}"]) for name, kind in _TYPES.items()
            if f"APP_{name.upper()}" in os.environ}
+OPTIONS.update(lock_paths=["/listed"], last_write_wins=["free"])
 # An empty variable means that the app passes no namespace.
 if not OPTIONS.setdefault("namespace", "-"):
     del OPTIONS["namespace"]
@@ -34,6 +35,11 @@ def stream(results, name):
     yield " "
     gate(name)
     yield json.dumps([*results, None])
+
+
+def count(session, key):
+    session[key] = session.get(key, 0) + 1
+    return session[key]
 
 
 def fail():

@@ -41,6 +41,7 @@ def do(request):
     queries = {
         "get": session.get,
         "render": render,
+        "count": lambda key: common.count(session, key),
         "user": lambda: request.user.pk,
         "devices": lambda: common.describe(holdfast_django.devices(request.user, session)),
         "loginFailed": lambda name: holdfast_django.count_failed_login(user_model(pk=name), request),
@@ -57,6 +58,7 @@ def do(request):
         "revoke": lambda handle: holdfast_django.revoke(request.user, handle),
         "logoutOthers": lambda: holdfast_django.logout_everywhere(request.user, but=session),
         "logoutEverywhere": lambda name: holdfast_django.logout_everywhere(user_model(pk=name)),
+        "release": lambda: session.release(),
         "gate": common.gate,
         "fail": common.fail,
     }
@@ -69,7 +71,7 @@ def do(request):
     return JsonResponse(results, safe=False)
 
 
-urlpatterns = [path("ready", lambda request: HttpResponse()), path("do", do),
+urlpatterns = [path("ready", lambda request: HttpResponse()), path("do", do), path("page", do), path("listed", do),
                path("unlocked", holdfast_django.session_lock_exempt(lambda request: do(request))),
                path("patient", holdfast_django.session_lock(wait=20)(lambda request: do(request)))]
 common.serve_wsgi(get_wsgi_application())

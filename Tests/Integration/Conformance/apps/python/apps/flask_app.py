@@ -57,6 +57,7 @@ def user_name():
 QUERIES = {
     "get": lambda key: session.get(key),
     "render": lambda key: flask.render_template_string("{{ session.%s }}" % key) or None,
+    "count": lambda key: common.count(session, key),
     "user": user_name,
     "devices": lambda: common.describe(holdfast.devices(user_name())),
     "loginFailed": holdfast.count_failed_login,
@@ -73,6 +74,7 @@ ACTIONS = {
     "revoke": lambda handle: holdfast.revoke(user_name(), handle),
     "logoutOthers": lambda: holdfast.logout_everywhere(user_name(), but_here=True),
     "logoutEverywhere": holdfast.logout_everywhere,
+    "release": holdfast.release,
     "gate": common.gate,
     "fail": common.fail,
 }
@@ -84,6 +86,8 @@ def ready():
 
 
 @app.get("/do")
+@app.get("/page")
+@app.get("/listed")
 def do():
     results = []
     for step, *arguments in json.loads(flask.request.args["steps"]):

@@ -35,6 +35,7 @@ async def do(request):
     queries = {
         "get": session.get,
         "render": lambda key: jinja2.Template("{{ request.session.%s }}" % key).render(request=request) or None,
+        "count": lambda key: common.count(session, key),
         "user": lambda: holdfast.user(request),
         "devices": devices,
         "loginFailed": lambda name: holdfast.count_failed_login(name, request),
@@ -51,6 +52,7 @@ async def do(request):
         "revoke": revoke,
         "logoutOthers": log_out_others,
         "logoutEverywhere": holdfast.logout_everywhere,
+        "release": lambda: holdfast.release(request),
         "gate": lambda name: asyncio.to_thread(common.gate, name),
         "fail": common.fail,
     }
@@ -79,7 +81,7 @@ async def patient(request):
 
 
 app = Starlette(routes=[Route("/ready", lambda request: Response()), Route("/do", do), Route("/unlocked", unlocked),
-                        Route("/patient", patient)])
+                        Route("/patient", patient), Route("/page", do), Route("/listed", do)])
 if common.IS_LEGACY:
     import redis.asyncio
     import starsessions

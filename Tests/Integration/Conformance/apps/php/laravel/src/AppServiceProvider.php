@@ -25,7 +25,7 @@ final class AppServiceProvider extends ServiceProvider
         Route::middlewareGroup('site', [EncryptCookies::class, AddQueuedCookiesToResponse::class, StartSession::class]);
         Route::get('/ready', fn () => '');
         $routes = ['/do' => [], '/unlocked' => ['session.lock:off'], '/patient' => ['session.lock:20']];
-        foreach ($routes as $path => $own) {
+        foreach ($routes + ['/page' => [], '/listed' => []] as $path => $own) {
             Route::get($path, fn (Request $request, Sessions $sessions) => $this->run($request, $sessions))
                 ->middleware(['site', ...$own]);
         }
@@ -37,12 +37,13 @@ final class AppServiceProvider extends ServiceProvider
         try {
             return response()->stream(runSteps($request->query('steps'), [
                 'get' => fn (string $key) => $session->get($key),
-                'set' => fn (string $key, string $value) => $session->put($key, $value),
+                'set' => fn (string $key, mixed $value) => $session->put($key, $value),
                 'delete' => fn (string $key) => $session->forget($key),
                 'user' => fn () => Auth::id(),
                 'login' => fn (string $user, string $remember = '') => Auth::loginUsingId($user, $remember !== ''),
                 'logout' => fn () => [Auth::logout(), $session->invalidate(), $session->regenerateToken()],
                 'rotate' => fn () => $session->regenerate(),
+                'release' => fn () => $session->save(),
                 'clear' => fn () => $session->flush(),
             ], $sessions));
         } catch (SessionLimitException) {

@@ -39,7 +39,7 @@ final class Controller
         try {
             return new StreamedResponse(runSteps($request->query->get('steps'), [
                 'get' => fn (string $key) => $session->get($key),
-                'set' => fn (string $key, string $value) => $session->set($key, $value),
+                'set' => fn (string $key, mixed $value) => $session->set($key, $value),
                 'delete' => fn (string $key) => $session->remove($key),
                 'user' => fn () => $this->tokens->getToken()?->getUserIdentifier(),
                 'login' => fn (string $user, string $remember = '') => $this->login->authenticateUser(
@@ -55,6 +55,7 @@ final class Controller
                 ],
                 'rotate' => fn () => $session->migrate(),
                 'clear' => fn () => $session->clear(),
+                'release' => fn () => $session->save(),
                 'save' => fn () => $session->save(),
                 'invalidate' => fn () => $session->invalidate(),
             ], $this->sessions));

@@ -66,7 +66,9 @@ final class Kernel extends BaseKernel
     {
         $routes->add('ready', '/ready')->controller([Controller::class, 'ready']);
         $routes->add('logout', '/logout');
-        $routes->add('do', '/do')->controller([Controller::class, 'run']);
+        foreach (['do', 'page', 'listed'] as $name) {
+            $routes->add($name, "/$name")->controller([Controller::class, 'run']);
+        }
         foreach (['unlocked' => false, 'patient' => 20] as $name => $lock) {
             $routes->add($name, "/$name")->controller([Controller::class, 'run'])->defaults(['_session_lock' => $lock]);
         }

@@ -29,7 +29,8 @@ import Hummingbird
       return Response(status: .ok, headers: [.cacheControl: "Public, max-age=60, s-maxage=600"])
     }
     let routes: [String: WebSession.LockPolicy?] = [
-      "/do": nil, "/unlocked": .skip, "/patient": .lock(wait: .seconds(20)),
+      "/do": nil, "/page": nil, "/listed": nil, "/unlocked": .skip,
+      "/patient": .lock(wait: .seconds(20)),
     ]
     for (path, policy) in routes {
       let group = router.group(RouterPath(path))
@@ -58,7 +59,8 @@ import Hummingbird
 
     var settings = WebSessionSettings()
     settings.idleTimeout = number("IDLE").map { .seconds($0) }
-    settings.locksSessions = number("LOCK") == 1
+    if let lock = number("LOCK") { settings.locksSessions = lock == 1 }
+    (settings.lockPaths, settings.lastWriteWins) = (["/listed"], ["free"])
     settings.lockWait = number("LOCK_WAIT").map { .seconds($0) }
     settings.limit = number("LIMIT")
     if variable("LIMIT_POLICY") == "reject" { settings.limitPolicy = .reject }

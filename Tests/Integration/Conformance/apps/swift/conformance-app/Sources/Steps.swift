@@ -38,6 +38,11 @@ struct Steps {
     case "append":
       let text = try await session.value(String.self, forKey: step[1]) ?? ""
       try await session.setValue(text + step[2], forKey: step[1])
+    case "count":
+      let count = try await (session.value(Int.self, forKey: step[1]) ?? 0) + 1
+      try await session.setValue(count, forKey: step[1])
+      return count
+    case "release": await session.release()
     case "delete": try await session.removeValue(forKey: step[1])
     case "user": return try await session.user()
     case "login": try await session.login(step[1])
