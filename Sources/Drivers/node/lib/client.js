@@ -7,7 +7,7 @@ const { hasCode, ignoreUnstorable, ignoring } = require('./errors');
 /**
  * `token` holds a lock or a turn. `isFormer` marks data from before a wait, during which the id was replaced.
  * @typedef {{ data: string, version: number, ttl: number, user?: string, handle?: string, token?: string,
- *   isFormer: boolean }} Stored
+ *   isReplaced: boolean, isFormer: boolean }} Stored
  */
 /**
  * Why a read found nothing. The session is `bound` to another address, or has a new id: the old one is `superseded`
@@ -69,9 +69,11 @@ class Client {
   /** @type {(command: Array<string | number>, names: string[], channel?: Channel) => Promise<Stored | Miss>} */
   async #read(command, names, channel = this.channel) {
     try {
-      const { data, version, ttl, user, handle, token, former } = fields(await channel.send(command), names);
-      const numbers = { version: Number(version), ttl: Number(ttl), isFormer: Number(former) === 1 };
-      return { data, ...numbers, user: user ?? undefined, handle, token: token ?? undefined };
+      const { data, version, ttl, user, handle, id, token, former } = fields(await channel.send(command), names);
+      return {
+        data, version: Number(version), ttl: Number(ttl), user: user ?? undefined, handle, token: token ?? undefined,
+        isReplaced: Boolean(id), isFormer: Number(former) === 1,
+      };
     } catch (error) {
       if (!hasCode(error, 'NOSESSION', 'BINDMISMATCH')) throw error;
       if (error.code === 'BINDMISMATCH') return 'bound';

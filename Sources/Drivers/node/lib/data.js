@@ -31,6 +31,11 @@ function merge(mine, base, theirs) {
   return JSON.stringify(Object.fromEntries(result));
 }
 
+/** @type {(mine: Data, base: Data) => string[]} The keys in which two sessions differ. */
+function changedKeys(mine, base) {
+  return Object.keys({ ...base, ...mine }).filter((key) => JSON.stringify(mine[key]) !== JSON.stringify(base[key]));
+}
+
 /**
  * The keys that hold the app's data. Passport leaves an empty object behind after a logout.
  * @param {Data} session
@@ -96,5 +101,5 @@ function serialize(session, storedCookie) {
 }
 
 module.exports = {
-  cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize,
+  changedKeys, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize,
 };

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
 const crypto = require('node:crypto');
-const { cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject } = require('./data');
+const {
+  changedKeys, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject,
+} = require('./data');
 const { HoldfastError, SessionBusyError, hasCode, ignoring } = require('./errors');
 const { Locks } = require('./locks');
 const { Migration } = require('./migration');
@@ -80,9 +82,11 @@ class Lifecycle {
     if (typeof stored !== 'object') return undefined;
     const found = this.#client.decode(stored.data, 'a stored session');
     if (!found) return undefined;
-    const session = open?.id === id && open.deferred
-      ? JSON.parse(merge(JSON.stringify(open.deferred), open.text, stored.data))
-      : found;
+    let session = found;
+    if (open?.id === id && open.deferred) {
+      session = JSON.parse(merge(JSON.stringify(open.deferred), open.text, stored.data));
+      open.sharedKeys = changedKeys(open.deferred, open.data);
+    }
     snapshot.record(JSON.stringify(session), stored.version);
     snapshot.user = stored.user;
     const idle = this.#idle(session);
@@ -322,11 +326,11 @@ class Lifecycle {
    * @type {(snapshot: Snapshot, text: string, unlocks: boolean) => Promise<boolean>}
    */
   async #merge(snapshot, text, unlocks) {
-    const { id, version, visit } = snapshot;
+    const { visit } = snapshot;
     const token = visit?.lock?.token;
     const unlock = unlocks && token !== undefined;
     try {
-      const isWritten = await this.locks.save(id, text, { version, merge: snapshot.text, token, unlock }, visit);
+      const isWritten = await this.locks.save(snapshot, text, { token, unlock }, visit);
       if (isWritten && unlock) visit?.forgetLock();
       return isWritten;
     } catch (error) {
@@ -367,9 +371,7 @@ class Lifecycle {
       const stored = await this.#client.get(source.id, { ip: visit?.ip });
       if (typeof stored !== 'object' || !parseObject(stored.data)) return false;
       ({ version } = stored);
-      if (keepsData && !visit?.lock?.isExclusive) {
-        await this.locks.save(source.id, mine, { version: source.version, merge: source.text, dryrun: true }, visit);
-      }
+      if (keepsData && !visit?.lock?.isExclusive) await this.locks.save(source, mine, { dryrun: true }, visit);
       if (keepsData) data = merge(mine, source.text, stored.data);
     }
     throw new HoldfastError('CONFLICT too many requests are writing this session');

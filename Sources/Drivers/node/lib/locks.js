@@ -56,13 +56,14 @@ class Locks {
 
   /**
    * Merges a request's changes into the session. Returns false if the session is gone.
-   * @type {(id: string, data: string, options: Options, visit?: Visit) => Promise<boolean>}
+   * @type {(base: import('./snapshot').Snapshot, data: string, how: Options, visit?: Visit) => Promise<boolean>}
    */
-  async save(id, data, options, visit) {
+  async save({ id, version, text, sharedKeys }, data, how, visit) {
+    const options = { version, merge: text, ...how };
     if (this.#settings.lock === false && !(visit && this.#locks(visit))) {
-      return options.dryrun ? true : this.#client.set(id, data, options);
+      return how.dryrun ? true : this.#client.set(id, data, options);
     }
-    const lastwins = JSON.stringify(['cookie', ...this.#settings.lastWriteWins]);
+    const lastwins = JSON.stringify(['cookie', ...this.#settings.lastWriteWins, ...sharedKeys]);
     const checked = { ...options, check: true, lastwins, route: visit?.route, nonce: newNonce() };
     try {
       // Code without a request may be running under the lock that it would wait for.
@@ -114,7 +115,8 @@ class Locks {
           const left = Math.min(Math.max(1, deadline - performance.now()), patience);
           return await send(channel ? Math.ceil(left) : 0, channel);
         } catch (error) {
-          if (!hasCode(error, 'LOCKBUSY') || !IS_TAKEN.test(error.message) || performance.now() >= deadline) throw error;
+          const isTaken = hasCode(error, 'LOCKBUSY') && IS_TAKEN.test(error.message);
+          if (!isTaken || performance.now() >= deadline) throw error;
         }
         if (!channel && this.#channelCount < CHANNELS_MAX) {
           channel = this.#client.channel.dedicated();

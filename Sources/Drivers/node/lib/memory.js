@@ -225,7 +225,8 @@ class MemoryBackend {
 
   /** @param {string} name */
   #requireFree(name) {
-    if ((this.#locks.get(name)?.until ?? 0) > Date.now()) throw new Error('LOCKBUSY the lock is held by another request');
+    const isHeld = (this.#locks.get(name)?.until ?? 0) > Date.now();
+    if (isHeld) throw new Error('LOCKBUSY the lock is held by another request');
   }
 
   /** @type {(name: string, milliseconds: number) => string} */

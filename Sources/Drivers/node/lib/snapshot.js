@@ -16,6 +16,8 @@ class Snapshot {
   data = {};
   /** @type {Data | undefined} The request's data when the id changed ahead of it. A later save stores the data. */
   deferred;
+  /** @type {string[]} The deferred keys that a lookup has seen. Its save may store them first, which is no conflict. */
+  sharedKeys = [];
   /** The read did not extend the idle timeout, and an extension is due. */
   needsTouch = false;
   /** The default absolute lifetime would end the session before a renewed cookie expires. */
@@ -68,7 +70,7 @@ class Snapshot {
    * @param {number} version
    */
   record(text, version) {
-    Object.assign(this, { text, version, data: JSON.parse(text) });
+    Object.assign(this, { text, version, data: JSON.parse(text), sharedKeys: [] });
     Object.assign(this, { predecessor: undefined, deferred: undefined, isLogin: false, needsTouch: false });
   }
 

@@ -372,7 +372,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     const { session } = request;
     const { lock, lockPaths, bind } = this.#settings;
     if (request.res && !visit.options && (lock || lockPaths.length > 0 || visit.lockPolicy || bind !== 'off')) {
-      throw new TypeError('holdfast-sessions: the options lock and bind require store.middleware(), not session()');
+      throw new TypeError('holdfast-sessions: lock, lockPaths and bind require store.middleware(), not session()');
     }
     // A request that reloads its session may have seen the data before.
     if (visit.snapshot && !visit.snapshot.wasSuperseded) snapshot.wasSuperseded = false;

@@ -116,7 +116,7 @@ async function session(path, name) {
   await store.login(login, name);
   assert.strictEqual(login.session.quick, 1, 'written beside the login');
   beside.session.late = 1;
-  await end(beside);
+  await assert.rejects(end(beside), { code: 'LOCKBUSY', status: 503 }, 'a change under the old id');
   const late = await begin(id);
   assert.deepStrictEqual([Object.keys(late.session), late.session.cookie.expires], [['cookie'], null], 'the old id');
   login.session.last = 1;

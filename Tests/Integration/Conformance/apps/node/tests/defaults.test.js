@@ -36,6 +36,20 @@ test('a namespace is required', () => {
   }
 });
 
+test('lockPaths and lastWriteWins are validated', () => {
+  for (const [name, values] of Object.entries({
+    lockPaths: ['/cart', ['cart'], [''], [/cart/], true],
+    lastWriteWins: ['seen', [1], [null], { seen: true }, true],
+  })) {
+    for (const value of values) {
+      assert.throws(() => newStore('memory://', { [name]: value }), new RegExp(`TypeError.*${name} must be an array`));
+    }
+  }
+  const logger = { error: assert.fail };
+  newStore('memory://', { logger, lockPaths: [], lastWriteWins: [] });
+  newStore('memory://', { logger, lockPaths: ['/', '/cart'], lastWriteWins: ['seen'] });
+});
+
 test('an unreplicated change is an outage', async (t) => {
   const pages = { 'SESSION.SET': put('a', 1), 'SESSION.TOUCH': ({ session }) => { session.cookie.maxAge = 60_000; } };
   for (const lock of [false, true]) {
