@@ -31,6 +31,7 @@ APP = lambda do |env|
     HAS_READ << session.to_hash
     HAS_LOGGED_IN.pop
   when '/slow'
+    session.options[:lock] = false # With turns, the login would wait for these requests.
     session['slow'] = 1
     sleep 0.2
   when '/login' then HoldfastSession.login(env, USER)

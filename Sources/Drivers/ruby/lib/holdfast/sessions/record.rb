@@ -86,11 +86,12 @@ module Holdfast
       def write(text)
         return @state = :gone unless set(text, version: @version, merge: @text, **check)
 
-        CurrentRequest.visits.filter_map(&:record).each do |other|
-          other.exempt(Payload.changed_keys(text, @text)) if other.id == id && !other.equal?(self)
-        end
+        outer_records.each { |other| other.exempt(Payload.changed_keys(text, @text)) }
         saved(text, @version)
         unlock unless @keeps_lock
+      rescue SessionBusyError => e
+        @state = :gone if e.message.include?(' a new ID')
+        raise
       end
 
       # Changes the id and the data in one step. The record is gone afterward if the session was revoked.
@@ -135,6 +136,12 @@ module Holdfast
       private
 
       def check = @policy&.check || {}
+
+      # A request that was forwarded with the same env has finished, but its record still serves the outer request.
+      def outer_records
+        visits = CurrentRequest.visits.flat_map { |visit| [visit, *visit.nesting.sources] }
+        visits.filter_map(&:record).select { |other| other.id == id && !other.equal?(self) }
+      end
 
       def set(data, **options)
         @lock && !@keeps_lock ? @lock.write(id, data, **options) : @client.set(id, data, **options, token: @lock&.token)

@@ -324,7 +324,9 @@ module Holdfast
         return if defers_data
 
         stored? ? @linked.stored(linked_users) : @linked.not_stored(linked_users)
-      rescue Error
+      rescue Error => e
+        # The logout of one scope must also hold under the id that another request has given the session.
+        @linked.not_stored(linked_users) if e.is_a?(SessionBusyError) && @record.gone?
         undo_login if user || @pending_links.any?
         raise
       end

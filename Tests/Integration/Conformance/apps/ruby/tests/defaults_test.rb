@@ -50,6 +50,25 @@ class RackDefaultsTest < Minitest::Test
     end
   end
 
+  def test_an_action_that_never_uses_the_session_renews_its_cookie_while_another_holds_the_lock
+    browser = logged_in(unique, lock: true, lock_wait: 0, expire_after: DAY)
+    result = browser.visit do |session|
+      session.to_hash
+      Thread.new { [browser.copy.visit { nil }, browser.copy.visit(&:to_hash)] }.value
+    end
+    unused, used = result.value
+    assert_equal [200, 1, 503], [unused.status, unused.cookies.size, used.status]
+  end
+
+  def test_renewing_a_cookie_takes_neither_the_lock_nor_a_turn
+    [true, nil].each do |lock|
+      browser = logged_in(unique, lock:, expire_after: DAY)
+      words = []
+      result = intercepting(->(command, send) { words.concat(command) && send.call }) { browser.visit { nil } }
+      assert_equal [1, %w[SESSION.GET]], [result.cookies.size, words.grep(/\A(SESSION\.|TURN\z)/).uniq]
+    end
+  end
+
   def cookie_attributes(headers = {}, **options)
     cookie = visitor(**options).visit(headers) { |session| session['a'] = 1 }.cookies.first
     cookie.downcase.split('; ').grep(/\A(httponly|samesite|secure)/).sort

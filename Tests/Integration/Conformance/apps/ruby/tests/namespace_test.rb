@@ -24,7 +24,7 @@ class NamespaceTest < Minitest::Test
     id = unique
     clients = %w[shop blog].map { HoldfastSession.configure(url:, session_namespace: _1) }
     clients.each { _1.create('{}', id:, idle: 60, absolute: 60) }
-    tokens = clients.map { _1.lock(id) }
+    tokens = clients.map { _1.lock(id, 0).token }
     assert_equal([1, 1], clients.zip(tokens).map { |client, token| client.unlock(id, token) })
   end
 

@@ -16,6 +16,18 @@ class OptionsTest < Minitest::Test
     [nil, 'a:b', 'a@1', "a\n", 'a' * 65].each { |name| assert_raises(ArgumentError) { app(session_namespace: name) } }
   end
 
+  def test_lock_paths_and_last_write_wins_are_validated
+    { lock_paths: ['/cart', ['cart'], [''], [:'/cart'], [%r{/cart}], true],
+      last_write_wins: ['seen', [1], [nil], { seen: true }, true] }.each do |name, values|
+      values.each do |value|
+        assert_match(/#{name} must be an array of/, assert_raises(ArgumentError) { app(name => value) }.message)
+      end
+    end
+    app(lock_paths: [], last_write_wins: [])
+    app(lock_paths: ['/', '/cart'], last_write_wins: ['seen', :tab])
+    assert_empty log.string
+  end
+
   def test_no_app_starts_with_namespace_since
     error = assert_raises(ArgumentError) { app(session_namespace: 'shop', namespace_since: Time.now) }
     assert_match(/namespace_since.*on 1.3, keep the name/, error.message)
