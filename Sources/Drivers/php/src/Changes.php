@@ -44,8 +44,9 @@ final class Changes
     public function without(Closure $isExempt): self
     {
         $rest = clone $this;
-        $rest->set = array_filter($this->set, fn ($key): bool => !$isExempt("$key", false), ARRAY_FILTER_USE_KEY);
-        $rest->removed = array_filter($this->removed, fn ($key): bool => !$isExempt("$key", true), ARRAY_FILTER_USE_KEY);
+        $filter = static fn (array $values, bool $isRemoval): array
+            => array_filter($values, fn ($key): bool => !$isExempt("$key", $isRemoval), ARRAY_FILTER_USE_KEY);
+        [$rest->set, $rest->removed] = [$filter($this->set, false), $filter($this->removed, true)];
         return $rest;
     }
 

@@ -63,8 +63,11 @@ final class Settings
     {
         foreach ($values as $name => $value) {
             // An environment variable may be empty, and getenv() returns false for a missing one.
-            $isEmpty = in_array($name, ['namespace', 'namespace_since', 'lock_wait'], true)
-                && in_array($value, ['', false], true);
+            $isEmpty = match ($name) {
+                'namespace', 'namespace_since', 'lock_wait' => $value === '' || $value === false,
+                'lock' => $value === '',
+                default => false,
+            };
             if ($value !== null && !$isEmpty) {
                 $this->{lcfirst(str_replace('_', '', ucwords((string) $name, '_')))} = self::parse("$name", $value);
             }

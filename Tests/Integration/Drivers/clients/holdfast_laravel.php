@@ -50,7 +50,7 @@ function worker(string $socket): Application
             'guards' => ['web' => ['driver' => 'session', 'provider' => 'users']],
             'providers' => ['users' => ['driver' => 'any']],
         ],
-        'holdfast' => ['url' => $socket, 'namespace' => '-', 'logger' => 'error_log'],
+        'holdfast' => ['url' => $socket, 'namespace' => '-', 'lock' => true, 'logger' => 'error_log'],
     ]));
     array_map([$app, 'register'], [
         CookieServiceProvider::class, SessionServiceProvider::class, AuthServiceProvider::class,

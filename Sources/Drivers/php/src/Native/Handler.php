@@ -221,7 +221,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $this->session->useLifetime(Lifetime::ofPhp($this->settings));
         // Apps are written for PHP's own handler, which locks.
         $this->session->lock->choose($this->settings->lock ?? true);
-        $path = explode('?', $_SERVER['REQUEST_URI'] ?? '', 2)[0];
+        $path = rawurldecode(explode('?', $_SERVER['REQUEST_URI'] ?? '', 2)[0]);
         $this->session->lock->serve($_SERVER['REQUEST_METHOD'] ?? 'CLI', $path, $_SERVER['SCRIPT_NAME'] ?? '');
         // Even a long-lived worker has to close PHP's session before its next request.
         $this->session->lock->isRenewed = true;

@@ -121,7 +121,7 @@ final class StorageFactory implements SessionStorageFactoryInterface
         $format = new SymfonyFormat($this->metadataKey);
         $session = new Session($this->backend, $this->settings, $format, $this->visitor());
         $session->useLifetime(Lifetime::ofPhp($this->settings, $this->options));
-        $session->isLookup = !$session->visitor->isRequest;
+        [$session->alwaysMerges, $session->isLookup] = [true, !$session->visitor->isRequest];
         $session->ignoresBinding = $session->isLookup && !$this->isServing;
         $request = $this->requests->getMainRequest();
         if ($request !== null) {

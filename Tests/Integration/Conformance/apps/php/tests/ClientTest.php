@@ -34,6 +34,13 @@ function losingReplyTo(string $name): Closure
     };
 }
 
+/** Closes the session's connection, as a restart of the daemon does, and waits until its lock has ended. */
+function loseLock(Session $session): void
+{
+    (fn () => $this->connection->close())->call((fn () => $this->backend)->call($session));
+    ($backend = backend())->unlock($session->id(), tryLock($backend, $session->id(), 15));
+}
+
 runTests([
     'addresses are parsed' => function (): void {
         $parse = fn (string $url): array => array_values((array) new Address($url));
@@ -78,12 +85,12 @@ runTests([
         [$backend, $id] = [backend(), newName()];
         $backend->create($id, '', TIMES);
         if (($child = pcntl_fork()) === 0) {
-            exit($backend->lock($id, 5) === null ? 1 : 0);
+            exit(tryLock($backend, $id, 5) === null ? 1 : 0);
         }
         pcntl_waitpid($child, $status);
         same(0, $status);
         // On a shared connection, the child's lock would outlive the child.
-        same(true, backend()->lock($id, 15) !== null);
+        same(true, tryLock(backend(), $id, 15) !== null);
         same('', $backend->get($id, null)->data);
     },
     'a lost reply is retried without an error' => function (): void {
@@ -108,8 +115,9 @@ runTests([
     'a write after a lost lock does not overwrite another' => function (): void {
         $id = command('SESSION.CREATE', 'a|i:1;')[0];
         ($slow = newSession())->load($id);
+        loseLock($slow);
         command('SESSION.SET', $id, 'a|i:2;');
-        same('CONFLICT', strtok(thrown(HoldfastException::class, fn () => $slow->save($id, 'a|i:3;')), ' '));
+        same('LOCKBUSY', strtok(thrown(SessionBusyException::class, fn () => $slow->save($id, 'a|i:3;')), ' '));
         same(['a|i:2;', false], [command('SESSION.GET', $id)[0], isLocked($id)]);
     },
     'without the lock, the last write wins' => function (): void {
@@ -195,7 +203,7 @@ runTests([
             $session->lock->isRenewed = true;
             $session->load($id = command('SESSION.CREATE', 'a|i:1;')[0]);
             $session->release();
-            same(true, backend()->lock($id, 15) !== null);
+            same(true, tryLock(backend(), $id, 15) !== null);
         });
     },
     'creating a session that no replica confirms throws UnavailableException' => function (): void {
@@ -210,9 +218,9 @@ runTests([
         $id = command('SESSION.CREATE', 'a|i:1;')[0];
         same([false], renewalsOf(function (string $path) use ($id): void {
             $backend = backend(['url' => $path]);
-            $open = fn () => new Session($backend, new Settings(), new NativeFormat('user_id'), new Visitor());
+            $settings = new Settings(['lock' => true, 'lock_wait' => 1]);
+            $open = fn () => new Session($backend, $settings, new NativeFormat('user_id'), new Visitor());
             [$first, $second] = [$open(), $open()];
-            $second->lock->waitSeconds = 1;
             same([['a' => 1], ['a' => 1]], [$first->load($id), $second->load($id)]);
             $second->release();
             same(true, isLocked($id));
@@ -247,6 +255,7 @@ runTests([
     'a write after a lost lock keeps the changes to other keys' => function (): void {
         $id = command('SESSION.CREATE', 'a|i:1;b|i:1;c|i:1;')[0];
         ($slow = newSession())->load($id);
+        loseLock($slow);
         command('SESSION.SET', $id, 'a|i:2;b|i:1;c|i:1;');
         $slow->save($id, 'a|i:1;b|i:3;d|O:8:"stdClass":0:{}');
         same('a|i:2;b|i:3;d|O:8:"stdClass":0:{}', command('SESSION.GET', $id)[0]);
@@ -268,19 +277,20 @@ runTests([
             }
         }
     },
-    'of two equal changes, the one without the lock fails' => function (): void {
-        // The other request's data, and this one's.
-        foreach ([['n|i:2;', 'n|i:2;'], ['n|i:2;b|i:1;', 'n|i:2;'], ['b|i:1;', 'c|i:1;']] as [$theirs, $mine]) {
+    'of two equal changes, the one without the lock fails, unless it never locked and removes' => function (): void {
+        // The other request's data, this one's, and the result for a request that never asked for the lock.
+        $cases = [['n|i:2;', 'n|i:2;', null], ['n|i:2;b|i:1;', 'n|i:2;', null], ['b|i:1;', 'c|i:1;', 'b|i:1;c|i:1;']];
+        foreach ($cases as [$theirs, $mine, $merged]) {
             foreach (['lost', 'skipped'] as $lock) {
-                $backend = backend();
-                $slow = new Session($backend, new Settings(), new NativeFormat(null), new Visitor());
-                $slow->lock->choose($lock === 'lost');
+                ($slow = newSession())->lock->choose($lock === 'lost');
                 $slow->load($id = command('SESSION.CREATE', 'n|i:1;')[0]);
-                (fn () => $this->connection->close())->call($backend);
+                loseLock($slow);
                 ($quick = newSession())->load($id);
                 $quick->save($id, $theirs);
-                thrown(SessionBusyException::class, fn () => $slow->save($id, $mine));
-                same($theirs, command('SESSION.GET', $id)[0]);
+                $expected = $lock === 'skipped' ? $merged : null;
+                $save = fn () => $slow->save($id, $mine);
+                $expected === null ? thrown(SessionBusyException::class, $save) : $save();
+                same($expected ?? $theirs, command('SESSION.GET', $id)[0]);
             }
         }
     },

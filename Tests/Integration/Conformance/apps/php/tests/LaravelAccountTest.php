@@ -112,7 +112,7 @@ runTests([
         }
     },
     'a sub-request keeps the session, its binding and its single device' => function (): void {
-        $site = site($user = newName(), ['holdfast.bind' => 'enforce']);
+        $site = site($user = newName(), LOCKING + ['holdfast.bind' => 'enforce']);
         $visit = fn (?string $id, Closure $body) => $site($id, $body, '127.0.0.2');
         $id = $visit(null, fn () => session(['cart' => 'book']))->id;
         $steps = [fn () => Auth::loginUsingId($user), fn () => session()->regenerate(), 'changePassword'];
@@ -135,7 +135,7 @@ runTests([
         }
     },
     'a sub-request without a session leaves the lock held' => function (): void {
-        $id = logIn($worker = worker(), newName());
+        $id = logIn($worker = worker(LOCKING), newName());
         app('router')->get('/api', fn () => '');
         same([true, false], [$worker($id, fn () => subRequests()[0]() && isLocked($id))->result, isLocked($id)]);
     },

@@ -27,7 +27,7 @@ runTests([
     },
     'a request that never saves releases its lock' => function (): void {
         $id = logIn(worker(), newName());
-        $worker = worker([], fn (Container $app) => skipSaving($app));
+        $worker = worker(LOCKING, fn (Container $app) => skipSaving($app));
         same([true, false], [$worker($id, fn () => isLocked($id))->result, isLocked($id)]);
     },
     'an encrypted session is written only if it changed' => function (): void {
@@ -75,7 +75,7 @@ runTests([
         }
     },
     'the handler reaches other sessions by id' => function (): void {
-        [$id, $other] = [logIn($worker = worker(), newName()), logIn($worker, $user = newName())];
+        [$id, $other] = [logIn($worker = worker(LOCKING), newName()), logIn($worker, $user = newName())];
         same([true, false, true], $worker($id, fn ($session) => [
             str_contains($session->getHandler()->read($other), $user), isLocked($other),
             $session->getHandler()->destroy($other),
@@ -126,7 +126,7 @@ runTests([
         }
     },
     'a request that has lost its lock still saves' => function (): void {
-        $id = logIn($worker = worker(), newName());
+        $id = logIn($worker = worker(LOCKING), newName());
         $response = $worker($id, function ($session) use ($id): void {
             command('SESSION.SET', $id, serialize(['quick' => 1] + unserialize(command('SESSION.GET', $id)[0])));
             $session->put('slow', 2);
@@ -269,13 +269,13 @@ runTests([
     'a lock is renewed during its request, and is not taken again afterward' => function (): void {
         $id = logIn(worker(), newName());
         same([true], renewalsOf(function (string $path) use ($id): void {
-            worker(['holdfast.url' => $path], Closure::fromCallable('leaveConsole'))($id, fn () => null);
+            worker(LOCKING + ['holdfast.url' => $path], Closure::fromCallable('leaveConsole'))($id, fn () => null);
             app('session')->driver()->start();
             same(false, isLocked($id));
         }));
     },
     'an error that escapes the kernel under Octane releases the lock' => function (): void {
-        $id = logIn(worker(), newName());
+        $id = logIn(worker(LOCKING), newName());
         ($store = app('session')->driver())->setId($id);
         $store->setRequestOnHandler(request());
         $store->start();

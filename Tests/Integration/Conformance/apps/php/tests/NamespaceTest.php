@@ -52,7 +52,7 @@ runTests([
             $login = TIMES + ['USER' => [$user], 'LIMIT' => [1, 'REJECT']];
             $own->create($id, 'own', $login);
             same([Backend::UNKNOWN, true], [$other->get($id, null), $other->create($id, 'other', $login)]);
-            same([true, true], [$own->lock($id, 5) !== null, $other->lock($id, 5) !== null]);
+            same([true, true], [tryLock($own, $id, 5) !== null, tryLock($other, $id, 5) !== null]);
             same([1, 'own'], [$other->logoutAll($user, null), $own->get($id, null)->data]);
             same([1, 1], [$own->countFailedLogin($user, null), $other->countFailedLogin($user, null)]);
         }

@@ -18,6 +18,7 @@ use Symfony\Component\HttpFoundation\RequestStack;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpFoundation\Session\Session;
 use Symfony\Component\HttpFoundation\StreamedResponse;
+use Symfony\Component\HttpKernel\Event\RequestEvent;
 use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
 
 require __DIR__ . '/support.php';
@@ -80,9 +81,28 @@ runTests([
         $users = [newName(), newName()];
         $ids = array_map(fn (string $user) => steps(null, ['login', $user])->id, $users);
         foreach ([0, 0, 1, 0, 1] as $index) {
-            same([[$users[$index]], false], [steps($ids[$index], ['user'])->results, isLocked($ids[$index])]);
+            foreach (['/do', '/listed'] as $path) {
+                $results = get($ids[$index], "$path?steps=" . urlencode('[["user"]]'))->results;
+                same([[$users[$index]], false], [$results, isLocked($ids[$index])]);
+            }
         }
         same([null], steps(null, ['user'])->results);
+    },
+    'a streamed body that reads the session neither takes nor keeps the lock' => function (): void {
+        $id = steps(null, ['set', 'a', '1'])->id;
+        $kernel = new SymfonyApp\Kernel('prod', false);
+        // The last request shows that a worker locks again after a stream.
+        foreach ([true, false, true] as $controllerReads) {
+            $seen = new ArrayObject();
+            $request = Request::create('/', 'GET', [], ['PHPSESSID' => $id]);
+            $read = fn () => $seen->append([$request->getSession()->get('a'), isLocked($id)]);
+            $request->attributes->add(['_session_lock' => true, '_controller' => fn () => [
+                $controllerReads && $read(), new StreamedResponse($read),
+            ][1]]);
+            ($response = $kernel->handle($request))->sendContent();
+            $kernel->terminate($request, $response);
+            same([...($controllerReads ? [['1', true]] : []), ['1', false]], (array) $seen);
+        }
     },
     'an authenticator and the logout path work' => function (): void {
         $user = newName();
@@ -178,7 +198,8 @@ runTests([
     'a request that has lost its lock keeps the changes to other keys' => function (): void {
         $bag = fn (array $values): string => '_sf2_attributes|' . serialize($values);
         $id = command('SESSION.CREATE', $bag(['a' => 1]))[0];
-        $slow = new Holdfast\Session(backend(), new Settings(), new SymfonyFormat(), new Holdfast\Visitor());
+        $settings = new Settings(['lock' => true]);
+        $slow = new Holdfast\Session(backend(), $settings, new SymfonyFormat(), new Holdfast\Visitor());
         $slow->load($id);
         command('SESSION.SET', $id, $bag(['a' => 1, 'quick' => 1]));
         $slow->save($id, $bag(['slow' => 1]));
@@ -211,7 +232,8 @@ runTests([
         };
         ($events = new EventDispatcher())->addSubscriber(new KernelListener([], $factory));
         same(1, $read());
-        $events->dispatch(new stdClass(), 'kernel.request');
+        $kernel = new SymfonyApp\Kernel('prod', false);
+        $events->dispatch(new RequestEvent($kernel, new Request(), $kernel::MAIN_REQUEST), 'kernel.request');
         same(null, $read());
     },
     'a service is the fallback, and the login of every firewall is indexed' => function (): void {
@@ -258,7 +280,8 @@ runTests([
         ];
         foreach ($cases as [$bag, $before, $after, $expected]) {
             [$base, $changed] = ["$bag|" . serialize($before), "$bag|" . serialize($after)];
-            same([$bag => $expected], [$bag => (new SymfonyFormat())->overwrites($changed, $base, $changed)]);
+            $changes = (new SymfonyFormat())->appChanges($changed, $base);
+            same([$bag => $expected], [$bag => $changes->conflict($changes, false) !== null]);
         }
     },
     "the framework's lifetimes apply" => function (): void {

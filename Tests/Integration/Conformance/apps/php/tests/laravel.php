@@ -18,6 +18,7 @@ const SECOND_GUARD = [
     'auth.guards.admin' => ['driver' => 'session', 'provider' => 'admins'],
     'auth.providers.admins' => ['driver' => 'files'],
 ];
+const LOCKING = ['holdfast.lock' => true];
 const SHARED_PROVIDER = ['auth.guards.admin' => ['driver' => 'session', 'provider' => 'users']];
 
 /**
@@ -32,7 +33,8 @@ function worker(array $config = [], ?Closure $boot = null): Closure
     ($kernel = $app->make(Kernel::class))->bootstrap();
     $app['config']->set($config);
     $boot?->__invoke($app);
-    $app['router']->get('/page', fn (Request $request) => ['result' => $request->attributes->get('body')(session())])
+    // The daemon remembers that this route writes, so no scenario may share its path.
+    $app['router']->get('/work', fn (Request $request) => ['result' => $request->attributes->get('body')(session())])
         ->middleware([AddQueuedCookiesToResponse::class, StartSession::class]);
 
     return function (?string $id, Closure $body, string $ip = '127.0.0.1') use ($app, $kernel): object {
@@ -43,7 +45,7 @@ function worker(array $config = [], ?Closure $boot = null): Closure
         $app['session']->driver()->regenerate();
         $app['auth']->forgetGuards();
         $app['cookie']->flushQueuedCookies();
-        $request = Request::create('/page', 'GET', [], ['laravel_session' => $id], [], ['REMOTE_ADDR' => $ip]);
+        $request = Request::create('/work', 'GET', [], ['laravel_session' => $id], [], ['REMOTE_ADDR' => $ip]);
         $request->attributes->set('body', $body);
         $response = $kernel->handle($request);
         $cookies = $response->headers->getCookies(Symfony\Component\HttpFoundation\ResponseHeaderBag::COOKIES_ARRAY);

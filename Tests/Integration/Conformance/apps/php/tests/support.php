@@ -8,6 +8,7 @@ use Holdfast\Backend\Address;
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Backends;
 use Holdfast\Backend\Connection;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\Fallback;
 use Holdfast\Native\NativeFormat;
 use Holdfast\Session;
@@ -84,12 +85,23 @@ function command(string|int ...$command): mixed
     return (new Connection(new Address(getenv('APP_URL')), new Settings()))->call($command);
 }
 
+/** Returns the token of an existing session's lock, or null if the lock stays busy. */
+function tryLock(Backend $backend, string $id, float $waitSeconds): ?string
+{
+    try {
+        return $backend->lock($id, null, $waitSeconds)->token ?? throw new LogicException('no such session');
+    } catch (SessionBusyException) {
+        return null;
+    }
+}
+
+/** Unlike `tryLock()`, this does not read the session, so its binding does not matter. */
 function isLocked(string $id): bool
 {
-    $backend = backend();
-    $token = $backend->lock($id, 0.001);
-    $token === null || $backend->unlock($id, $token);
-    return $token === null;
+    $connection = new Connection(new Address(getenv('APP_URL')), new Settings());
+    $reply = $connection->call(['SESSION.LOCK', $id, 'SCOPE', 'CONNECTION', 'WAIT', 1], ['LOCKBUSY']);
+    is_array($reply) && $connection->call(['SESSION.UNLOCK', $id, $reply[0]]);
+    return !is_array($reply);
 }
 
 /** @return array{float, float} The session's TTL in hours, and the days until its absolute deadline. */
@@ -106,9 +118,10 @@ function ageSupersededId(string $id): void
     same(true, (new Connection(new Address(getenv('APP_URL')), new Settings()))->call($command, [], 1) > 0);
 }
 
-/** @param array<string, mixed> $values */
+/** @param array<string, mixed> $values The session locks by default, as in plain PHP. */
 function newSession(array $values = []): Session
 {
+    $values += ['lock' => true];
     return new Session(backend($values), new Settings($values), new NativeFormat('user_id'), new Visitor());
 }
 

@@ -8,6 +8,8 @@ declare(strict_types=1);
 
 require getenv('APP_DIRECTORY') . '/vendor/autoload.php';
 
+const NEWER_SETTINGS = ['namespace' => null, 'lock_paths' => null, 'last_write_wins' => null];
+
 define('QUERY', json_decode(file_get_contents('php://input'), true) + ['seed' => 0]);
 
 /** Records an observation that may differ from the stock store's, under its name in the manual's table. */

@@ -107,8 +107,8 @@ $app = require getenv('APP_DIRECTORY') . '/laravel/bootstrap/app.php';
 $app->instance('request', $request = Request::capture());
 ($kernel = $app->make(Kernel::class))->bootstrap();
 config(['session.driver' => QUERY['driver'] === 'stock' ? 'redis' : 'holdfast']);
-// The previous release has no namespaces.
-QUERY['driver'] === 'previous' && config(['holdfast.namespace' => null]);
+// The previous release lacks some settings.
+QUERY['driver'] === 'previous' && config(['holdfast' => NEWER_SETTINGS + config('holdfast')]);
 config(['session.encrypt' => QUERY['seed'] % 2 === 0]);
 $app['router']->get('/inner', fn () => session()->increment('inner'))->middleware('site');
 $app['router']->post('/', fn () => perform(

@@ -80,9 +80,9 @@ function operations(Session $session, Request $request, Kernel $kernel): array
     ];
 }
 
-// The previous release has no namespaces.
+// The previous release lacks some settings.
 if (QUERY['driver'] === 'previous') {
-    $_ENV['HOLDFAST'] = json_encode(['namespace' => null] + holdfastSettings());
+    $_ENV['HOLDFAST'] = json_encode(NEWER_SETTINGS + holdfastSettings());
 }
 $kernel = new Kernel((QUERY['driver'] === 'stock' ? 'legacy' : QUERY['driver']) . '_lasting', false);
 $request = Request::createFromGlobals();
