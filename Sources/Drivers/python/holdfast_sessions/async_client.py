@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, cast
 
 import redis
@@ -75,7 +76,11 @@ class AsyncClient:
         arguments = namespaces.select(self.address.selector, command.arguments)
         if self.address.scheme == "memory":
             if "WAIT" in command.arguments[2:]:
-                return await asyncio.to_thread(shared_memory.execute_command, *arguments)
+                # In a shared pool, waiting requests could occupy every thread and so block the holder's save.
+                pool = ThreadPoolExecutor(1)
+                reply = pool.submit(shared_memory.execute_command, *arguments)
+                pool.shutdown(wait=False)
+                return await asyncio.wrap_future(reply)
             return shared_memory.execute_command(*arguments)
         return await self._send(command._replace(arguments=arguments))
 

@@ -16,8 +16,8 @@ UserKey = Union[str, Callable[[Mapping[str, Any]], object], Literal[False], None
 
 # Flask and Starlette keep the lifetime of a single session under this key, in seconds.
 LIFETIME_KEY = "_lifetime"
-# The last write wins for these. Django keeps its lifetime under the second one.
-BOOKKEEPING_KEYS = (LIFETIME_KEY, "_session_expiry")
+# The last write wins for these. The second is Django's lifetime, and Flask-Login sets the third on reads.
+BOOKKEEPING_KEYS = (LIFETIME_KEY, "_session_expiry", "_fresh")
 _MISSING = object()
 
 
@@ -105,10 +105,12 @@ class DataFormat:
         return [key for key in {**base, **data} if self._member(data, key) != self._member(base, key)]
 
     def overlap(self, data: Data, base: Data, stored: Data, exempt: Sequence[str]) -> str | None:
-        """Returns a key of `base` that both have changed, unless they agree on a string, a boolean or a removal."""
+        """Returns a key of `base` that both have changed, unless they agree on a string, boolean or empty value."""
         for key in self.changed_keys(data, base):
             mine, theirs = self._member(data, key), self._member(stored, key)
-            is_agreed = mine == theirs and isinstance(data.get(key), (str, bool, type(None)))
+            value = data.get(key)
+            is_empty = value is None or (isinstance(value, (list, dict)) and not value)
+            is_agreed = mine == theirs and (is_empty or isinstance(value, (str, bool)))
             if theirs != self._member(base, key) and key not in exempt and not is_agreed:
                 return key
         return None

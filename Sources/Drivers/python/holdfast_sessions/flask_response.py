@@ -71,6 +71,7 @@ class SavingInterface(SessionInterface):
         data = state.verified_data()
         if state.lifecycle.changes_identity(data):
             flask_login_support.drop_unverified_user(data)
+        state.lifecycle.is_incidental = flask_login_support.has_only_marked_guest(data, state.lifecycle.is_unchanged)
         refreshes = bool(session.permanent and app.config["SESSION_REFRESH_EACH_REQUEST"])
         state.lifecycle.is_last_save = True
         resends = refreshes or cookie_lifetime(data) != state.loaded_cookie_lifetime

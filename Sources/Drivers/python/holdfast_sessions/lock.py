@@ -73,8 +73,9 @@ class SessionLock:
         deadline = time.monotonic() + left / 1000
         while True:
             try:
-                return (yield from send("SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", min(left, policy.patience),
-                                        "NONCE", secrets.token_hex(16), "OPEN", *read_options))
+                return (yield from send(
+                    "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", min(left, policy.patience),
+                    "NONCE", secrets.token_hex(16), "OPEN", *read_options))
             except redis.ResponseError as error:
                 left = int((deadline - time.monotonic()) * 1000)
                 if error_code(error) != "LOCKBUSY" or left <= 0:

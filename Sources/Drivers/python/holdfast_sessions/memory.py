@@ -177,7 +177,8 @@ class MemoryBackend:
         if "FULL" in options:
             reply += [session.created, session.seen, session.deadline, None, session.ip, session.meta, session.handle]
         if "TURN" in options:
-            session.turn_token, session.turn_deadline = b"turn:" + secrets.token_hex(8).encode(), _now() + _TURN_MILLISECONDS
+            session.turn_token = b"turn:" + secrets.token_hex(8).encode()
+            session.turn_deadline = _now() + _TURN_MILLISECONDS
             return [*reply, len(mismatch), session.turn_token, 0]
         return reply + mismatch
 
@@ -252,11 +253,14 @@ class MemoryBackend:
 
     def _on_session_lock(self, session_id: bytes, *arguments: bytes) -> list[Any]:
         options = _parse(arguments)
-        self._await_release(session_id, int(options["WAIT"]))
+        self._await_release(session_id, int(options.get("WAIT", 0)))
         session = self._require(session_id)
-        mismatch = session.check_binding(options)
+        mismatch = session.check_binding(options) if "OPEN" in options else []
+        session.lock_token = secrets.token_hex(16).encode()
+        session.lock_deadline = _now() + int(options.get("TTL", 30_000))
+        if "OPEN" not in options:
+            return [session.lock_token, session.version]
         session.touch(options)
-        session.lock_token, session.lock_deadline = secrets.token_hex(16).encode(), _now() + int(options["TTL"])
         return [session.data, session.version, session.user, session.ttl, None, len(mismatch), session.lock_token, 0]
 
     def _await_release(self, session_id: bytes, milliseconds: int) -> None:

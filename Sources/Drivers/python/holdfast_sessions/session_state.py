@@ -32,6 +32,8 @@ class SessionState:
         self.policy = policy_of(options)
         # The lock is about to be released, so a write may do that too.
         self.is_last_save = False
+        # Only a library has changed the data, as a side effect of reading it, so the save needs no check.
+        self.is_incidental = False
         self.id = self.cookie = cookie or None
         # The user in whose index the daemon keeps the session.
         self.user: str | None = None

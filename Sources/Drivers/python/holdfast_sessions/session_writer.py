@@ -95,7 +95,7 @@ class SessionWriter(SessionReader):
 
     @property
     def _is_checked(self) -> bool:
-        return self.options.lock is not False or bool(self.policy.locks)
+        return not self.is_incidental and (self.options.lock is not False or bool(self.policy.locks))
 
     def _exempt_keys(self) -> list[str]:
         """A request does not conflict with its own sub-requests and other stores."""
@@ -109,8 +109,8 @@ class SessionWriter(SessionReader):
         holder, policy, arguments = self._holder, self.policy, ["NONCE", secrets.token_hex(16)]
         if self._is_checked:
             arguments += ["WAIT", str(min(policy.wait, policy.patience))]
-        ends = holder is self.lock and self.is_last_save
-        if holder and holder.token and (self._is_checked or ends):
+        ends = holder is self.lock and self.is_last_save and self._is_checked
+        if holder and holder.token and self._is_checked:
             arguments += ["TOKEN", text(holder.token), *["UNLOCK"] * ends]
         yield from self._set(encoded, *arguments)
         if holder and ends:
@@ -122,8 +122,8 @@ class SessionWriter(SessionReader):
         check = ["CHECK", "LASTWINS", json.dumps(self._exempt_keys())] if self._is_checked else []
         route = ["ROUTE", self.policy.route] if self.policy.route and self.policy.locks is None else []
         try:
-            yield from send(
-                "SESSION.SET", self.id, encoded, "VERSION", self._version, "MERGE", self._base, *check, *route, *arguments)
+            yield from send("SESSION.SET", self.id, encoded, "VERSION", self._version, "MERGE", self._base,
+                            *check, *route, *arguments)
         except redis.ResponseError as error:
             raise self._explained(error) if str(error).startswith(_OVERLAP) else error from None
 

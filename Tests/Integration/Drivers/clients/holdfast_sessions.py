@@ -277,10 +277,11 @@ def check_lock_that_ends():
     browser.get("long")
     module.LOCK_MILLISECONDS = 30_000
     common.check("after a page that was longer than its lock", browser.get("look"), "a=[1],paid=1")
-    old, wait = browser.cookie, module.WAIT_MILLISECONDS
-    module.WAIT_MILLISECONDS = 400  # One is not enough.
+    policy = sys.modules["holdfast_sessions.lock_policy"]
+    old, wait = browser.cookie, policy._PATIENCE_MILLISECONDS_MAX
+    policy._PATIENCE_MILLISECONDS_MAX = 400  # The wait for the lock takes more than one command.
     at_once(2, lambda _: Browser(old).get("long"))
-    module.WAIT_MILLISECONDS = wait
+    policy._PATIENCE_MILLISECONDS_MAX = wait
     began = time.monotonic()
     with contextlib.suppress(ZeroDivisionError):
         browser.get("bug")

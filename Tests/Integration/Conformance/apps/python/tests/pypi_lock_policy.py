@@ -44,5 +44,5 @@ class LockPolicyTests(unittest.IsolatedAsyncioTestCase):
             def post(self, request):
                 pass
 
-        policies = [policy_of(Cart.as_view(), method, True, support.unnamed()) for method in ("GET", "POST")]
-        self.assertEqual(policies, [(False, None), (True, 2)])
+        policies = [policy_of(support.unnamed(lock=True), Cart.as_view(), method) for method in ("GET", "POST")]
+        self.assertEqual([(policy.locks, policy.wait) for policy in policies], [(False, 5000), (True, 2000)])

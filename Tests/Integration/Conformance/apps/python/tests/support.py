@@ -130,7 +130,8 @@ class Relay:
                     server.sendall(request)
                     reply = _read(replies)
                     if name == "SESSION.LOCK" and reply.startswith(b"*"):
-                        self.token = reply.split(b"\r\n")[2]
+                        # The token is the second to last field of the reply to OPEN.
+                        self.token = reply.split(b"\r\n")[-3]
                     if name == self.lose:
                         self.lose = None
                         return

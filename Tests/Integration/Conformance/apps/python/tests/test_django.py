@@ -427,7 +427,7 @@ class OtherComponentTests(unittest.TestCase):
 class SaveTests(unittest.TestCase):
     def test_only_changes_and_refreshes_are_written(self):
         relay = support.Relay(self)
-        with override_settings(HOLDFAST_URL=relay.path):
+        with override_settings(HOLDFAST_URL=relay.path, HOLDFAST_SESSION_LOCK=False):
             browser = Browser()
             browser.text(lambda request: store(request, a=1))
             relay.take()
@@ -539,6 +539,34 @@ class SaveTests(unittest.TestCase):
             support.is_locked(request.session.session_key))[2]), "True")
         self.assertFalse(support.is_locked(browser.session_id))
 
+    @override_settings(HOLDFAST_SESSION_LOCK=True)
+    def test_a_view_that_replaces_the_session_does_not_keep_the_lock(self):
+        def replace(request):
+            self.assertEqual((request.session["a"], support.is_locked(request.session.session_key)), (1, True))
+            request.session = SessionStore(request.session.session_key)
+        endings = (
+            ("nothing", lambda _: None, 200), ("change", lambda request: store(request, b=2), 200),
+            ("login", lambda request: auth.login(request, new_user()), 200),
+            ("exception", lambda _: support.fail(ValueError()), 500))
+        for name, ending, status in endings:
+            with self.subTest(name):
+                browser = Browser(support.create('{"a":1}'))
+                response = browser.visit(lambda request, ending=ending: (replace(request), ending(request)))
+                self.assertEqual((response.status_code, support.is_locked(browser.session_id)), (status, False))
+                self.assertNotIsInstance(response.exc_info and response.exc_info[1], AssertionError)
+                self.assertEqual(browser.text(lambda request: request.session["a"]), "1")
+
+    @override_settings(SESSION_SAVE_EVERY_REQUEST=True, HOLDFAST_SESSION_LOCK_WAIT=0)
+    def test_a_request_that_never_uses_the_session_takes_no_lock_or_turn(self):
+        for lock in (True, None):
+            relay, browser = support.Relay(self), Browser(support.create('{"a":1}'))
+            support.call("SESSION.LOCK", browser.session_id)
+            with self.subTest(lock=lock), override_settings(HOLDFAST_URL=relay.path, HOLDFAST_SESSION_LOCK=lock):
+                response = browser.visit(lambda _: None)
+                self.assertEqual((response.status_code, list(response.cookies)), (200, ["sessionid"]))
+                self.assertNotIn("LOCK", relay.take())
+                self.assertNotIn(b"\r\nTURN\r\n", b"".join(relay.requests))
+
 
 class CompatibilityTests(unittest.TestCase):
     def test_sessions_of_the_single_file_driver(self):
@@ -628,6 +656,8 @@ class CheckTests(unittest.TestCase):
             ({"HOLDFAST_URL": "http://127.0.0.1"}, ["E001"]),
             ({"HOLDFAST_NAMESPACE": None}, ["E001"]),
             ({"HOLDFAST_SESSION_LIMIT": "3"}, ["E001"]),
+            ({"HOLDFAST_SESSION_LOCK_PATHS": "/cart"}, ["E001"]),
+            ({"HOLDFAST_SESSION_LAST_WRITE_WINS": "seen"}, ["E001"]),
             ({"HOLDFAST_MIGRATE_FROM": "default"}, ["E001"]),
             ({"HOLDFAST_MIGRATE_FROM": "missing"}, ["E001"]),
             ({"HOLDFAST_INVALIDATE_REMEMBER_TOKENS": "support.missing"}, ["E001"]),

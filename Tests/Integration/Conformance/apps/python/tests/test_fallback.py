@@ -222,7 +222,7 @@ class FlaskTests(unittest.TestCase):
         for config in ({}, {**self.config, "HOLDFAST_FALLBACK_SINCE": "2020-01-01"}):
             site, relay = self.site(language="en"), support.Relay(self)
             site.text(lambda: session["language"])
-            later = flask_site.Site(**config, HOLDFAST_URL=relay.path)
+            later = flask_site.Site(**config, HOLDFAST_URL=relay.path, HOLDFAST_SESSION_LOCK=False)
             later.cookies = site.cookies
             response = later.visit(lambda: session.get("language"))
             self.assertEqual((response.text, response.headers.get("Set-Cookie"), relay.take()), ("en", None, ["GET"]))

@@ -87,7 +87,7 @@ class NamespaceTests(unittest.TestCase):
 
     def test_only_session_commands_are_wrapped_and_a_read_is_one_command(self):
         relay = support.Relay(self)
-        site = Site(HOLDFAST_URL=relay.path, HOLDFAST_NAMESPACE="shop")
+        site = Site(HOLDFAST_URL=relay.path, HOLDFAST_NAMESPACE="shop", HOLDFAST_SESSION_LOCK=False)
         site.text(lambda: session.update(a=1))
         self.assertEqual((site.text(lambda: session["a"]), site.holdfast.call("PING")), ("1", True))
         self.assertTrue(site.holdfast.call("session.get " + site.cookies["session"]))

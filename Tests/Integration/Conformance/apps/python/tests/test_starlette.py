@@ -58,7 +58,7 @@ class StarletteTests(unittest.IsolatedAsyncioTestCase):
 
     async def test_without_autoload_only_load_reads(self):
         relay = support.Relay(self)
-        browser = self.start(relay.path, {"autoload": False})
+        browser = self.start(relay.path, {"autoload": False}, lock=False)
         browser.cookies["session"] = support.create('{"a":1}')
         with self.assertRaisesRegex(RuntimeError, "not loaded"):
             await self.visit(browser, lambda request: request.session.get("a"))
