@@ -226,11 +226,9 @@ final class FuzzHost {
     traffic += rig.worker.traffic
     var statistics = rig.worker.statistics
     statistics += rig.worker.statistics
-    let sums = traffic.classes.map {
-      RESPValue.integer(
-        Int64(clamping: $0.sumMicroseconds) &+ Int64(clamping: $0.cumulative.last ?? 0))
-    }
-    return .value(.array(sums))
+    // Not the latencies: on a cluster, the compared paths put internal calls on different links.
+    let counts = traffic.classes.map { RESPValue.integer(Int64(clamping: $0.cumulative.last ?? 0)) }
+    return .value(.array(counts))
   }
 
   private func lockClient(_ ask: HostAsk) -> LockClient {

@@ -69,7 +69,9 @@ extension SessionWork {
   var remainder: (any SessionWork)? { nil }
   var lockRelease: LockRelease? { nil }
   var turnOption: TurnOption? { nil }
-  func outcome(of reply: SessionReply) -> SaveOutcome { SaveOutcome(writingRoute: nil, turnEnd: nil) }
+  func outcome(of reply: SessionReply) -> SaveOutcome {
+    SaveOutcome(writingRoute: nil, turnEnd: nil)
+  }
 }
 
 extension SessionStep {

@@ -96,6 +96,45 @@ import Testing
     }
   }
 
+  @Test func refusedLocksDoNotPileUpReads() async throws {
+    try await SteppedHost.with(.sentinel) { host in
+      host.call("SESSION.CREATE a ID \(Self.id)")
+      _ = try host.lock(Self.id)
+      func commandCount(refusals: Int) throws -> Int {
+        host.settle()
+        _ = try host.redis.command(["CONFIG", "RESETSTAT"])
+        let client = host.rig.connect()
+        for _ in 0..<refusals {
+          client.received.removeAll()
+          host.rig.push(client, "SESSION.LOCK \(Self.id) GET")
+          let (reply, roundTrips) = host.reply(to: client)
+          #expect(FakeClient.text(reply).hasPrefix("-LOCKBUSY") && roundTrips == 0)
+        }
+        host.settle()
+        let stats = try #require(try host.redis.command(["INFO", "stats"]).text)
+        let match = try #require(stats.firstMatch(of: /total_commands_processed:(\d+)/))
+        return try #require(Int(match.1))
+      }
+      #expect(try commandCount(refusals: 50) <= commandCount(refusals: 1))
+    }
+  }
+
+  @Test(arguments: SteppedHost.Mode.allCases)
+  func aRouteThatOnlyReadsTakesOneRoundTrip(mode: SteppedHost.Mode) async throws {
+    try await SteppedHost.with(mode) { host in
+      host.call("SESSION.CREATE a ID \(Self.id)")
+      let read = "SESSION.GET \(Self.id) TURN /page"
+      for _ in 0..<5 {
+        let token = try #require(host.call(read).reply.elements?[6].text)
+        host.call("SESSION.UNLOCK \(Self.id) \(token)")
+        host.settle()
+      }
+      let (reply, roundTrips) = host.call(read)
+      #expect(reply.elements?.first?.text == "a" && roundTrips == 1)
+      #expect(try host.redis.command(["KEYS", "lock:*"]).elements == [])
+    }
+  }
+
   @Test func aReadIsValidatedBeforeTheLockAndSkippedWithWait() async throws {
     try await SteppedHost.with(.sentinel) { host in
       host.call("SESSION.CREATE a ID \(Self.id) BIND 10.0.0.1")

@@ -76,7 +76,8 @@ struct LockEndTests {
     let name = LockName(bytes("PHPREDIS_SESSION:a_LOCK"), database: 0)
     if isDriverLock {
       rig.table.driverTook(
-        HeldLock(name: name, token: bytes("t"), expiryMilliseconds: .max / 2, isConnectionScope: true),
+        HeldLock(
+          name: name, token: bytes("t"), expiryMilliseconds: .max / 2, isConnectionScope: true),
         LockClient(connection: 1, position: 0, process: 9))
     } else {
       rig.send(1, process: 9, "SESSION.LOCK \(id) SCOPE CONNECTION")

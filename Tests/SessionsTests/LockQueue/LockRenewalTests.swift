@@ -41,12 +41,12 @@ import Testing
   }
 
   @Test(arguments: [true, false])
-  func aRenewedLockEndsWithItsProcessDespiteAnOpenConnection(isRenewed: Bool) {
+  func aLockEndsWithItsProcessDespiteAnOpenConnection(isRenewed: Bool) {
     var rig = LockRig()
     rig.send(1, lock + " TTL 3000 SCOPE CONNECTION" + (isRenewed ? " RENEW 60000" : ""))
     rig.gone(.process(1))
     rig.settled(.process(1))
-    #expect(isHeld(rig) != isRenewed)
+    #expect(!isHeld(rig))
   }
 
   @Test(arguments: [nil, 1] as [UInt64?]) func renewalsEndWithTheConnection(process: UInt64?) {

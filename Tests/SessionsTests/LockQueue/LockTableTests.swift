@@ -100,7 +100,7 @@ import Testing
       holders += 1
       rig.send(client, "SESSION.UNLOCK \(LockRig.id) \(rig.last(client) ?? "")")
     }
-    #expect(holders == 5)
+    #expect(holders == 4)
     rig.advance(20)
     #expect(!(1...8).contains { rig.holds($0) }, "whoever waits elsewhere asks within 20 ms")
     rig.advance(10)

@@ -36,10 +36,13 @@ struct OpeningTests {
 
     /// What the requests ahead do.
     mutating func change() {
-      now += Int.random(in: 0..<100, using: &random) < 90 ? .random(in: 0...200, using: &random) : 12_000
+      now +=
+        Int.random(in: 0..<100, using: &random) < 90 ? .random(in: 0...200, using: &random) : 12_000
       if Int.random(in: 0..<100, using: &random) < 50 { version += 1 }
       if Int.random(in: 0..<100, using: &random) < 10 { masterChangeCount += 1 }
-      if Int.random(in: 0..<100, using: &random) < 15, replaced == nil, !isLoggedOut { replaced = (now, version) }
+      if Int.random(in: 0..<100, using: &random) < 15, replaced == nil, !isLoggedOut {
+        replaced = (now, version)
+      }
       if Int.random(in: 0..<100, using: &random) < 5, replaced == nil { isLoggedOut = true }
     }
   }
@@ -47,7 +50,9 @@ struct OpeningTests {
   private static func opening(locks: Bool, _ world: inout World) throws -> SessionOpening {
     let line = locks ? "SESSION.LOCK \(id) WAIT 5000 OPEN" : "SESSION.GET \(id) TURN /"
     let words = line.split(separator: " ").map { Array($0.utf8) }
-    let lock = RequestArguments.withView(of: words) { SessionRequest($0).flatMap(LockWithRead.init) }
+    let lock = RequestArguments.withView(of: words) {
+      SessionRequest($0).flatMap(LockWithRead.init)
+    }
     let context = SessionContext(SessionConfiguration())
     let parsed = RequestArguments.withView(of: lock?.read ?? words) {
       SessionOperation.parse($0, context, random: &world.random)
@@ -61,7 +66,9 @@ struct OpeningTests {
       random: &world.random)
   }
 
-  @Test(arguments: [false, true]) func anOldIDNeverSeesWhatFollowedItsReplacement(locks: Bool) throws {
+  @Test(arguments: [false, true]) func anOldIDNeverSeesWhatFollowedItsReplacement(locks: Bool)
+    throws
+  {
     var outcomes: Set<String> = []
     for seed in TestRun.seeds(1...3000) {
       var world = World(random: SeededGenerator(seed: seed))
@@ -76,7 +83,8 @@ struct OpeningTests {
         case (.read, nil):
           readReply = world.read
           continue
-        case (.read, let reply?): (next, readReply) = (opening.readFinished(reply, at: world.moment), nil)
+        case (.read, let reply?):
+          (next, readReply) = (opening.readFinished(reply, at: world.moment), nil)
         case (.ask, _) where Int.random(in: 0..<100, using: &world.random) < 20:
           next = opening.answered(.error("NOMASTER none"), at: world.moment)
         case (.ask, _):
@@ -99,7 +107,8 @@ struct OpeningTests {
     let isLive = world.replaced == nil && !world.isLoggedOut
     guard locks else { return .value(.integer(isLive ? world.version : .max)) }
     let version = SessionReply.Field(LockOutcome.versionField, .integer(world.version))
-    return .fields([.init("token", .text("t:1")), .init("fencing", .integer(1))] + (isLive ? [version] : []))
+    return .fields(
+      [.init("token", .text("t:1")), .init("fencing", .integer(1))] + (isLive ? [version] : []))
   }
 
   private static func check(

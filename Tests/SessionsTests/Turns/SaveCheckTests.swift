@@ -12,23 +12,26 @@ import Testing
   typealias Values = (base: String?, theirs: String?, mine: String?)
 
   private static let conflicts: [Values] = [
-    ("1", "2", "3"), ("1", "2", "2"), (nil, "1", "1"), ("[]", "[7]", "[7]"), (#""a""#, nil, #""b""#),
+    ("1", "2", "3"), ("1", "2", "2"), (nil, "1", "1"), ("[]", "[7]", "[7]"),
+    (#""a""#, nil, #""b""#),
     (#""a""#, #""b""#, nil), (nil, #""a""#, #""b""#), ("{}", #"{"a":1}"#, #"{"a":1}"#),
-    ("1799222000", nil, "1799222400"), ("1", "1799215000", "1799222400"),
+    ("1799222000", nil, "1799222400"), ("1600000000", "1799215000", "1799222400"),
     ("[1799222000]", "[1799222000,1799222399]", "[1799222000,1799222400]"),
     (nil, "[1799222399]", "[1799222400]"), (nil, #"{"a":1799222399}"#, #"{"b":1799222400}"#),
-    (#"{"n":1,"at":5}"#, #"{"n":2,"at":1799222399}"#, #"{"n":2,"at":1799222400}"#),
-    (#""x""#, #""2027-01-06T08:00:00+02:00""#, #""2027-01-06T08:00:01+02:00""#),
+    (#"{"n":1,"at":1600000000}"#, #"{"n":2,"at":1799222399}"#, #"{"n":2,"at":1799222400}"#),
+    ("null", "1799224200", "1799225400"), ("false", "1799222399", "1799222400"),
+    ("[1799222380,1799222390]", "[1799222390,1799222399]", "[1799222390,1799222400]"),
+    (#""2020-01-01T00:00:00Z""#, #""2027-01-06T08:00:00+02:00""#, #""2027-01-06T08:00:01+02:00""#),
   ]
 
   private static let agreements: [Values] = [
     ("1", nil, nil), (nil, #""en""#, #""en""#), ("false", "true", "true"), ("[7]", "[]", "[]"),
-    ("1", "1799222399", "1799222400"), (nil, "1799222399.25", "1799222400.5"),
-    ("null", "1799222399000", "1799222400000"), (nil, #""1799222399""#, #""1799222400""#),
-    (#""x""#, #""2027-01-06T07:59:59.120Z""#, #""2027-01-06 09:00:00.5+01:00""#),
-    (#""x""#, #""2027-01-06T08:00:00""#, #""2027-01-06T02:30:00-0530""#),
+    ("1600000000", "1799222399", "1799222400"), (nil, "1799222399.25", "1799222400.5"),
+    ("1600000000000", "1799222399000", "1799222400000"), (nil, #""1799222399""#, #""1799222400""#),
+    (#""2020-01-01T00:00:00Z""#, #""2027-01-06T07:59:59.120Z""#, #""2027-01-06 09:00:00.5+01:00""#),
+    (#""2020-01-01T00:00:00Z""#, #""2027-01-06T08:00:00""#, #""2027-01-06T02:30:00-0530""#),
     (nil, #"{" d":"Wed, 06 Jan 2027 07:59:59 GMT"}"#, #"{" d":"Wed, 06 Jan 2027 08:00:00 GMT"}"#),
-    (#"{"u":[1],"at":5}"#, #"{"u":[1],"at":1799222399}"#, #"{"u":[1],"at":1799222400}"#),
+    (#"{"u":[1],"at":1600000000}"#, #"{"u":[1],"at":1799222399}"#, #"{"u":[1],"at":1799222400}"#),
   ]
 
   private static func object(_ value: String?, _ other: String) -> String {
@@ -54,7 +57,8 @@ import Testing
         #expect(reply == .overlap(quotedName: bytes(#""key""#)[...]), "\(values)")
         #expect(data == Self.object(values.theirs, #""a":1"#))
         #expect(try Self.save(values, runner, "DRYRUN").reply == reply)
-        #expect(try Self.save(values, runner, "LASTWINS", #"["x","k\u0065y"]"#).reply.errorWord == nil)
+        #expect(
+          try Self.save(values, runner, "LASTWINS", #"["x","k\u0065y"]"#).reply.errorWord == nil)
       }
     }
   }
@@ -64,17 +68,19 @@ import Testing
       for values in Self.agreements {
         let (reply, data) = try Self.save(values, runner)
         #expect(reply.errorWord == nil && data == Self.object(values.mine, #""a":1"#), "\(values)")
-        #expect(try Self.save(values, runner, "DRYRUN").data == Self.object(values.theirs, #""a":1"#))
+        #expect(
+          try Self.save(values, runner, "DRYRUN").data == Self.object(values.theirs, #""a":1"#))
       }
     }
   }
 
   @Test func onlyARealChangeMakesItsRouteAWriter() async throws {
     try await withSessions { _, runner in
-      for (mine, isChange) in [("1799222400", false), ("2", true), ("1", false)] {
-        let id = text(try runner.create(#"{"key":1}"#))
+      let base = #"{"key":1600000000}"#
+      for (mine, isChange) in [("1799222400", false), ("2", true), ("1600000000", false)] {
+        let id = text(try runner.create(base))
         let saved = try runner.run(
-          "SET", id, #"{"key":\#(mine)}"#, "VERSION", "1", "MERGE", #"{"key":1}"#, "CHECK", "ROUTE",
+          "SET", id, #"{"key":\#(mine)}"#, "VERSION", "1", "MERGE", base, "CHECK", "ROUTE",
           "GET /")
         #expect((runner.last?.outcome(of: saved).writingRoute != nil) == isChange)
       }
@@ -143,7 +149,8 @@ import Testing
   }
 
   /// Requests read, increment one of a few counters and save, in any order.
-  @Test(arguments: TestRun.seeds(1...10)) func noAcknowledgedChangeIsLost(seed: UInt64) async throws {
+  @Test(arguments: TestRun.seeds(1...10)) func noAcknowledgedChangeIsLost(seed: UInt64) async throws
+  {
     try await withSessions { _, runner in
       var random = SeededGenerator(seed: seed)
       let json = { (counts: [Int]) in

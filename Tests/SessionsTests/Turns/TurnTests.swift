@@ -13,6 +13,8 @@ private struct TurnRig {
     var arrival: Int64 = 0
     var duration: Int64 = 50
     var saves = true
+    /// When its client disconnects, while it still waits.
+    var departure: Int64?
   }
 
   let runner: Runner
@@ -29,11 +31,17 @@ private struct TurnRig {
   mutating func starts(of requests: [Request]) throws -> [Int64] {
     let id = SessionID(Hexadecimal.random(bytes: 16, &random))
     let target = SessionTarget(try #require(id), .plain, in: .unnamed)
-    let tokens = requests.map { TurnToken(AppRoute(bytes($0.route), in: .unnamed), target.id, &random) }
+    let tokens = requests.map {
+      TurnToken(AppRoute(bytes($0.route), in: .unnamed), target.id, &random)
+    }
     var starts = [Int64?](repeating: nil, count: requests.count)
     var version: Int64 = 1
     for now in 0..<Int64(12_000) {
       for (number, request) in requests.enumerated() {
+        if request.departure == now {
+          hosts[number % 2].connectionGone(UInt64(number), now)
+          starts[number] = -request.duration - 1
+        }
         let kind: TurnRequest.Kind
         if request.arrival == now {
           kind = .take(waitMilliseconds: 60_000)
@@ -117,6 +125,13 @@ private struct TurnRig {
     }
   }
 
+  @Test func waitersThatHaveLeftDelayNobody() async throws {
+    let gone = [TurnRig.Request](repeating: .init(arrival: 10, departure: 100), count: 3)
+    try await starts(of: [.init(duration: 200)] + gone + [.init(arrival: 20)]) {
+      #expect($0[4] == 200)
+    }
+  }
+
   @Test func aBusyHostDoesNotStarveAnother() async throws {
     // Only the second request is on the other host before the stream has ended.
     let requests = (Int64(0)..<80).map { number -> TurnRig.Request in
@@ -132,7 +147,8 @@ private struct TurnRig {
       let requests = (0..<14).map { _ in
         let saves = Int.random(in: 0..<100, using: &rig.random) < 70
         return TurnRig.Request(
-          route: "POST /\(saves ? "w" : "r")\(Int.random(in: 0..<100, using: &rig.random) < 50 ? "x" : "y")",
+          route:
+            "POST /\(saves ? "w" : "r")\(Int.random(in: 0..<100, using: &rig.random) < 50 ? "x" : "y")",
           arrival: .random(in: 0...1500, using: &rig.random),
           duration: .random(in: 1...300, using: &rig.random), saves: saves)
       }

@@ -83,7 +83,8 @@ struct HostCommands: WorkerComponent {
   }
 
   /// Registers a command that the host answers. Without a scope, later commands must wait for it.
-  func beginHostAsk(_ client: Client, _ arguments: [[UInt8]], scope: SessionScope? = nil) -> HostAsk {
+  func beginHostAsk(_ client: Client, _ arguments: [[UInt8]], scope: SessionScope? = nil) -> HostAsk
+  {
     let position = client.order.issue()
     context.meter.sent()
     let run = SessionRun(

@@ -111,7 +111,11 @@ final class LockTracker: WorkerComponent {
 
   /// A connection that has taken locks is gone.
   func noteConnectionEnd(_ client: Client, hasUnread: Bool) {
-    guard client.hasLocks else { return }
+    guard client.hasLocks else {
+      // The command that is still running may be waiting for a turn.
+      if !client.sessionRuns.isEmpty { context.outbox.append(.connectionGone(client.id)) }
+      return
+    }
     // Commands that the old process answered are not counted here.
     let isUnread = hasUnread || !client.order.isSettled || client.unreadBytes > 0
     if isUnread, client.order.issued > 0 {

@@ -9,7 +9,9 @@ extension SessionRunner {
   }
 
   /// Commands for other sessions may follow, so that many requests can share one connection.
-  func open(_ client: Client, taking turn: TurnOption, read: SessionOperation, _ scope: SessionScope?)
+  func open(
+    _ client: Client, taking turn: TurnOption, read: SessionOperation, _ scope: SessionScope?
+  )
     -> Disposition
   {
     if client.sessionLink == nil { client.sessionLink = route(client).sessionLink(of: client) }

@@ -3,8 +3,8 @@ import Failover
 import RESP
 import Sessions
 
-/// A read that runs on an internal client while the host is asked for a lock or a turn. Each command
-/// has at most one in flight.
+/// A read that runs on an internal client while the host is asked for a lock or a turn. Each
+/// command has at most one in flight.
 ///
 /// The read can reach Redis before the lock does. With the option `GET`, its result is therefore
 /// used only if the lock found the same version on the same master.

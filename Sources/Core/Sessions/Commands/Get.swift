@@ -24,7 +24,9 @@ extension SessionContext {
       default: throw reader.unknown("IP, NOTOUCH, FULL, REASON, SLIDE, ANYIP, TURN, WAIT or NOWAIT")
       }
     }
-    guard route != nil || !hasWaitOption else { throw reader.failure("WAIT and NOWAIT require TURN") }
+    guard route != nil || !hasWaitOption else {
+      throw reader.failure("WAIT and NOWAIT require TURN")
+    }
     guard route == nil || !options.isFull else {
       throw reader.failure("TURN and FULL cannot be combined")
     }

@@ -48,7 +48,8 @@ extension LockTable {
   }
 
   /// Takes or ends a turn: see ``TurnTable``.
-  package mutating func execute(_ turn: TurnRequest, of client: LockClient, nowMilliseconds: Int64) {
+  package mutating func execute(_ turn: TurnRequest, of client: LockClient, nowMilliseconds: Int64)
+  {
     turns.execute(turn, of: client, nowMilliseconds)
   }
 

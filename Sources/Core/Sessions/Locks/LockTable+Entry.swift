@@ -54,7 +54,9 @@ extension LockTable {
     var renewalMilliseconds: Int64 = 0
     var hasHadExtraAttempt = false
 
-    func owns(_ token: [UInt8]?) -> Bool { token?.starts(with: secret + [UInt8(ascii: ":")]) ?? false }
+    func owns(_ token: [UInt8]?) -> Bool {
+      token?.starts(with: secret + [UInt8(ascii: ":")]) ?? false
+    }
   }
 
   /// An operation that runs before any waiter's attempt.

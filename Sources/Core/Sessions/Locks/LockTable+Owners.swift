@@ -10,6 +10,7 @@ extension LockTable {
   package mutating func ownerGone(
     _ owner: LockOwner, nowMilliseconds now: Int64, random: inout some RandomNumberGenerator
   ) {
+    if case .connection(let connection) = owner { turns.connectionGone(connection, now) }
     for name in names(of: owner) {
       guard var entry = entries[name] else { continue }
       let before = entry.waiters.count

@@ -15,7 +15,7 @@ package struct LockTable: Sendable {
   private var active: Set<LockName> = []
   /// The locks that this host holds, by token. A regenerated session's lock has two names.
   var namesByToken: [[UInt8]: LockName] = [:]
-  /// How many grants of each lock this host has had in a row. An idle lock has no entry to count in.
+  /// This host's consecutive grants of each lock. An idle lock has no entry to count in.
   var grantsInRow: [LockName: Int] = [:]
   var turns = TurnTable()
   private var index = LockIndex()

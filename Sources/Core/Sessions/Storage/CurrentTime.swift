@@ -8,12 +8,13 @@ struct CurrentTime: Sendable {
   private static let toleranceSeconds = 3600.0
   /// Foundation encodes a date as the seconds since 2001.
   private static let referenceSeconds = 978_307_200.0
-  private static let months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(separator: " ")
+  private static let months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(
+    separator: " ")
 
   let unixSeconds: Double
 
   /// Whether `new` differs from `old` only in times that are now current. Without `old`, it must
-  /// consist of such times, and of no list.
+  /// consist of such times. Times in a list never count, because they can record separate events.
   func isRefresh(from old: ArraySlice<UInt8>?, to new: ArraySlice<UInt8>?) -> Bool {
     guard let new else { return false }
     guard let old else {
@@ -22,19 +23,25 @@ struct CurrentTime: Sendable {
       }
       return values.contains { _ in true } && values.allSatisfy(isCurrent)
     }
+    var listDepth = 0
     return JSONScanner.tokens(Array(old)).elementsEqual(JSONScanner.tokens(Array(new))) {
-      $0 == $1 || !"{}[],:".utf8.contains($0.last ?? 0) && isCurrent($1)
+      if $0.first == UInt8(ascii: "[") { listDepth += 1 }
+      if $0.first == UInt8(ascii: "]") { listDepth -= 1 }
+      return $0 == $1 || listDepth == 0 && !Self.times(in: $0).isEmpty && isCurrent($1)
     }
   }
 
   private func isCurrent(_ token: Text) -> Bool {
-    guard (9...40).contains(token.count) else { return false }
+    Self.times(in: token).contains { abs($0 - unixSeconds) <= Self.toleranceSeconds }
+  }
+
+  /// The Unix times that a token can mean.
+  private static func times(in token: Text) -> [Double] {
+    guard (9...40).contains(token.count), token.last != UInt8(ascii: ":") else { return [] }
     let isString = token.first == UInt8(ascii: "\"")
     let text = String(decoding: isString ? token.dropFirst().dropLast() : token, as: UTF8.self)
-    let times =
-      Double(text).map { [$0, $0 / 1000, $0 + Self.referenceSeconds] }
-      ?? [Self.seconds(iso: text) ?? Self.seconds(http: text) ?? 0]
-    return times.contains { abs($0 - unixSeconds) <= Self.toleranceSeconds }
+    if let number = Double(text) { return [number, number / 1000, number + referenceSeconds] }
+    return [seconds(iso: text) ?? seconds(http: text)].compactMap { $0 }
   }
 
   /// Parses `2027-01-06T05:36:02.5+01:00` and its variants. Without an offset, the time is in UTC.

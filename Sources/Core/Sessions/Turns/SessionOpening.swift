@@ -127,10 +127,12 @@ package struct SessionOpening: Sendable {
 
   /// A failover delays the lock's holder too, so the wait begins again afterward. Returns nil if
   /// the lock table's answer is final.
-  private mutating func nextWait(after reply: SessionReply, _ wait: Int64, _ now: Moment) -> Int64? {
+  private mutating func nextWait(after reply: SessionReply, _ wait: Int64, _ now: Moment) -> Int64?
+  {
     let isBusy = reply.errorWord == .lockBusy
-    guard [.noMaster, .uncertain, .unreplicated].contains(reply.errorWord)
-      || isBusy && now.masterChangeCount != asked.masterChangeCount
+    guard
+      [.noMaster, .uncertain, .unreplicated].contains(reply.errorWord)
+        || isBusy && now.masterChangeCount != asked.masterChangeCount
     else { return nil }
     let end = outageEndMilliseconds ?? asked.milliseconds + failoverMilliseconds
     outageEndMilliseconds = end
@@ -184,7 +186,8 @@ package struct SessionOpening: Sendable {
     return .fields(
       fields.prefix(5) + [
         .init("mismatch", read.field("mismatch") ?? .integer(0)),
-        .init("token", token.map { .bulk($0) } ?? .null), .init("former", .integer(isFormer ? 1 : 0)),
+        .init("token", token.map { .bulk($0) } ?? .null),
+        .init("former", .integer(isFormer ? 1 : 0)),
       ])
   }
 }

@@ -28,7 +28,9 @@ package struct TurnToken: Hashable, Sendable {
     self.text = Array(text)
   }
 
-  package var route: AppRoute { AppRoute(digest: Array(text[Self.mark.count..<Self.routePrefixLength])) }
+  package var route: AppRoute {
+    AppRoute(digest: Array(text[Self.mark.count..<Self.routePrefixLength]))
+  }
 
   /// Whether the turn was taken under this id.
   func belongs(to id: SessionID) -> Bool {

@@ -56,6 +56,8 @@ struct TurnTable: Sendable {
   private var entries: [LockName: Entry] = [:]
   /// The sessions whose turns this host holds. A login ends its turn under another id.
   private var held: [TurnToken: LockName] = [:]
+  /// The session for which each connection waits. A wait blocks the connection's later commands.
+  private var awaited: [UInt64: LockName] = [:]
   private var index = LockIndex()
   private var tickets: [UInt64: LockName] = [:]
   /// Apart from the lock table's tickets.
@@ -64,7 +66,7 @@ struct TurnTable: Sendable {
   private var isStopping = false
   var actions: [LockAction] = []
 
-  var isEmpty: Bool { entries.isEmpty && held.isEmpty && tickets.isEmpty }
+  var isEmpty: Bool { entries.isEmpty && held.isEmpty && awaited.isEmpty && tickets.isEmpty }
   var nextDeadlineMilliseconds: Int64? { index.first?.milliseconds }
 
   mutating func execute(_ request: TurnRequest, of client: LockClient, _ now: Int64) {
@@ -92,7 +94,14 @@ struct TurnTable: Sendable {
         return table.answer(waiter, Self.proceed(from: 0))
       }
       entry.waiters.append(waiter)
+      if wait != nil { table.awaited[client.connection] = request.name }
     }
+  }
+
+  /// Removes a closed connection's waiter, whose turn would delay the others for nothing.
+  mutating func connectionGone(_ connection: UInt64, _ now: Int64) {
+    guard let name = awaited.removeValue(forKey: connection) else { return }
+    change(name, now) { _, entry in entry.waiters.removeAll { $0.client.connection == connection } }
   }
 
   /// Handles the reply to a call. Returns false if the ticket is not this table's.
@@ -220,6 +229,7 @@ struct TurnTable: Sendable {
   }
 
   private mutating func answer(_ waiter: Waiter, _ reply: SessionReply) {
+    if waiter.limitMilliseconds != nil { awaited[waiter.client.connection] = nil }
     actions.append(
       .answer(connection: waiter.client.connection, position: waiter.client.position, reply))
   }
