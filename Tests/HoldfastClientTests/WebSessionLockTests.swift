@@ -31,7 +31,9 @@ import Testing
   }
 
   @Test(arguments: Backend.allCases, [true, false])
-  func anOverwriteIsRefusedOrLogged(_ backend: Backend, locks: Bool) async throws {
+  func anOverwriteIsRefusedAndLoggedUnlessTheAppOptsOut(_ backend: Backend, locks: Bool)
+    async throws
+  {
     try await backend.with { store in
       var browser = try await visitor(store, locks: locks)
       let (late, unrelated) = (browser.session(), browser.session())
@@ -43,13 +45,13 @@ import Testing
       try await unrelated.run {}
       #expect(browser.log.all.isEmpty)
       let isSaved = (try? await late.run {}) != nil
-      #expect(isSaved != locks && browser.log.all.count == (locks ? 0 : 1))
+      #expect(isSaved != locks && browser.log.all.count == (locks ? 1 : 0))
       #expect(try await browser.storedText() == #"{"cart":\#(locks ? 2 : 1),"theme":1}"#)
     }
   }
 
   @Test(arguments: Backend.allCases, [true, false])
-  func anEqualChangeFailsOnlyIfTheAppLocks(_ backend: Backend, locks: Bool) async throws {
+  func anEqualNumberFailsUnlessTheAppOptsOut(_ backend: Backend, locks: Bool) async throws {
     try await backend.with { store in
       var browser = try await visitor(store, locks: locks)
       let late = browser.session()
@@ -57,7 +59,7 @@ import Testing
       try await late.setValue(1, forKey: "cart")
       try await browser.request { try await $0.setValue(1, forKey: "cart") }
       let isSaved = (try? await late.run {}) != nil
-      #expect(isSaved != locks && browser.log.all.isEmpty)
+      #expect(isSaved != locks && browser.log.all.count == (locks ? 1 : 0))
     }
   }
 

@@ -70,10 +70,17 @@ extension HoldfastClient {
     words.all += Words("CHECK", "LASTWINS", "[\(keys.joined(separator: ","))]").all
     words.add("ROUTE", check.route)
     _ = try await observed(words.all) {
-      let reply = try await send(waiting: check.lockWait) { wait in
+      let command = { (wait: Duration) in
         var words = words
         words.add("WAIT", "\(wait.milliseconds)")
         return words
+      }
+      let reply: RESPValue
+      do {
+        reply = try await send(waiting: check.lockWait, command)
+      } catch HoldfastError.connectionLost {
+        // The nonce makes another attempt safe, and only its reply tells the outcome.
+        reply = try await send(waiting: check.lockWait, command)
       }
       if case .error(let text) = reply, text.contains(" changed the key ") { check.report(text) }
       return reply

@@ -137,7 +137,9 @@ public final class HoldfastClient: SessionStore, RevocationSource {
 
   private func ask(_ words: [[UInt8]], _ wait: Duration) async throws -> RESPValue {
     let sent = configuration.inNamespace(words)
-    guard wait > .zero || needsOwnConnection(words) else { return try await connector.connection().send(sent) }
+    guard wait > .zero || needsOwnConnection(words) else {
+      return try await connector.connection().send(sent)
+    }
     return try await (wait > .zero ? lockWaits : changes).send(sent, waiting: wait)
   }
 

@@ -71,8 +71,8 @@ def a_rotation_that_overlaps_a_login_does_not_start_over(site):
     stale = browser.copy()
     with site.paused(stale, [["get", "a"]], [["rotate"], ["rotate"], ["set", "b", "2"]]) as slow:
         browser.do(["login", site.new_user()])
-    expect((slow.result().status < 500, site.cookie in slow.result().cookies), (True, False),
-           "a status below 500, and a cookie header")
+    expect((slow.result().status, site.cookie in slow.result().cookies), (503, False),
+           "the status of the lost change, and a cookie header")
 
 
 @scenario(unless="locks")

@@ -39,6 +39,15 @@ def parallel_additions_on_two_hosts_are_all_kept(site):
 
 
 @scenario(unless="locks")
+def parallel_rotations_fail_the_change_that_is_not_stored(site):
+    browser, _ = shopper(site)
+    with site.paused(browser.copy(), [["get", "cart"]], [["rotate"], ["append", "cart", "a"]]) as slow:
+        browser.do(["rotate"], ["append", "cart", "b"])
+    expect((slow.result().status, site.cookie in slow.result().cookies), (503, False), "the status, and a cookie header")
+    expect(browser.get("cart"), "b", "the cart")
+
+
+@scenario(unless="locks")
 def parallel_changes_of_one_key_fail_the_later_save(site):
     browser, other = shopper(site)
     with (site.paused(browser.copy(), [["append", "cart", "a"], ["set", "also", "1"]]) as different,
@@ -70,6 +79,8 @@ def parallel_requests_of_a_route_that_only_reads_take_one_command(site):
         page.do(["set", "seen", now()])
     with site.paused(browser.copy(route="/listed"), [["append", "cart", "a"]]):
         page.do(["set", "seen", now()])
+        # Laravel stores the URL of the previous request.
+        page.get("seen")
         site.recorder.take()
         page.get("seen")
         commands = [command for command in site.recorder.take() if command[0] != b"SESSION.EXTEND"]

@@ -24,7 +24,10 @@ extension WebSession {
     ///   - path: The path, without the query.
     ///   - pattern: The router's pattern for the path, such as `/orders/{id}`, if it is known.
     public init(method: String, path: String, pattern: String? = nil) {
-      (self.path, name) = (path, "\(method) \(pattern ?? path)")
+      // Routers ignore repeated slashes, which must not avoid a lock.
+      self.path =
+        "/" + path.split(separator: "/").joined(separator: "/") + (path.last == "/" ? "/" : "")
+      name = "\(method) \(pattern ?? path)"
       label = pattern == nil ? method : name
     }
   }
@@ -73,7 +76,8 @@ extension WebSession {
     let opened =
       policy == nil
       ? try await client.open(id, address: address, takingTurnOf: route.name)
-      : try await client.open(id, address: address, lockingFor: settings.lockTimeout, wait: lockWait)
+      : try await client.open(
+        id, address: address, lockingFor: settings.lockTimeout, wait: lockWait)
     lock = opened.token.map { (id, $0, isExclusive: policy != nil) }
     hasFormerData = opened.isFormer
     return opened.session
@@ -85,7 +89,8 @@ extension WebSession {
     guard let name = locks ? id : SessionID("turn-" + id.text.prefix(200)) else { return former }
     do {
       let wait = locks ? lockWait : Self.inMemoryTurnWait
-      lock = (name, try await store.lock(name, ttl: settings.lockTimeout, wait: wait).token, locks)
+      let granted = try await store.lock(name, ttl: settings.lockTimeout, wait: wait)
+      lock = (name, granted.token, locks)
     } catch HoldfastError.noSession {
       // The read tells why.
     } catch HoldfastError.lockBusy where !locks {}

@@ -53,6 +53,8 @@ extension WebSession {
       guard let stored else { return false }
       let options = SessionOptions(absolute: renewedAbsoluteLifetime, address: address)
       if try await changeID(of: stored, options) { return true }
+      // If another request has replaced the id, the save must fail rather than drop a change.
+      if isChecked, try await store.end(of: stored.id) == .regenerated { return false }
       forget(becoming: .superseded)
       return false
     }

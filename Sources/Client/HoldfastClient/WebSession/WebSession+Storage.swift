@@ -148,7 +148,8 @@ extension WebSession {
         }
         let keys = values.conflictingKeys(with: data, base: stored.base)
         if let key = keys.first(where: { !settings.lastWriteWins.contains($0) }) {
-          log(Self.advice("Another request has also changed the key \(key.debugDescription)", route))
+          log(
+            Self.advice("Another request has also changed the key \(key.debugDescription)", route))
           throw busy
         }
         data.apply(from: stored.base.object, to: values.object)

@@ -134,6 +134,8 @@ class Lifecycle {
       const options = { ip: snapshot.visit?.ip, ...this.#renewal(session, movesDeadline) };
       snapshot.isGone = !await this.#replace(source, snapshot, session, options, defersData ? source.data : session);
       if (defersData) snapshot.deferred = JSON.parse(snapshot.serialize(session));
+      // The check fails if another request has replaced the id, and a change is therefore lost.
+      else if (snapshot.isGone) await this.locks.save(source, source.serialize(session), { dryrun: true }, snapshot.visit);
     } else if (!defersData) {
       await this.#write(snapshot, session, mayUnlock);
     }
@@ -189,9 +191,7 @@ class Lifecycle {
         throw new HoldfastError('ERR store.update() cannot change the user of a session; call store.login()');
       }
       const text = JSON.stringify({ ...current, cookie: read.data.cookie });
-      // A retry after a lost reply would conflict with its own write and apply the change twice.
-      const isWritten = await this.#client.set(id, text, { version: read.version, token: visit?.lock?.token }, false)
-        .catch(ignoring('CONFLICT'));
+      const isWritten = await this.locks.replace(id, text, read.version, visit).catch(ignoring('CONFLICT'));
       if (isWritten === false) throw new HoldfastError('NOSESSION');
       if (isWritten) {
         copyData(current, session);

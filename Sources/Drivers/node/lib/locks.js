@@ -41,12 +41,18 @@ class Locks {
   async open(id, visit, read) {
     const locks = this.#locks(visit);
     if (locks === false) return this.#client.get(id, read);
+    /** @type {Found | undefined} */
+    let former;
+    // Between two polls, the daemon cannot keep the data for a request whose id is then replaced.
+    const willPoll = async () => { former ??= await this.#client.get(id, { ip: read.ip, notouch: true }); };
     const found = locks
       ? await this.#waiting(this.#wait(visit), (wait, channel) => (
-        this.#client.lock(id, { ttl: TTL_MILLISECONDS, wait, nonce: newNonce() }, read, channel)))
+        this.#client.lock(id, { ttl: TTL_MILLISECONDS, wait, nonce: newNonce() }, read, channel)), willPoll)
       : await this.#waiting(TURN_WAIT_MILLISECONDS, (wait, channel) => (
-        this.#client.get(id, { ...read, turn: visit.route, ...(wait ? { wait } : { nowait: true }) }, channel)))
+        this.#client.get(id, { ...read, turn: visit.route, ...(wait ? { wait } : { nowait: true }) }, channel)),
+      willPoll)
         .catch((error) => ignoring('LOCKBUSY')(error) ?? this.#client.get(id, read));
+    if (found === 'superseded' && typeof former === 'object') return { ...former, isFormer: true };
     if (typeof found === 'object' && found.token) {
       visit.lock = { id, token: found.token, isExclusive: Boolean(locks) };
       visit.stopRenewal = locks ? this.#keep(visit.lock) : undefined;
@@ -63,7 +69,7 @@ class Locks {
     if (this.#settings.lock === false && !(visit && this.#locks(visit))) {
       return how.dryrun ? true : this.#client.set(id, data, options);
     }
-    const lastwins = JSON.stringify(['cookie', ...this.#settings.lastWriteWins, ...sharedKeys]);
+    const lastwins = JSON.stringify(['cookie', 'flash', ...this.#settings.lastWriteWins, ...sharedKeys]);
     const checked = { ...options, check: true, lastwins, route: visit?.route, nonce: newNonce() };
     try {
       // Code without a request may be running under the lock that it would wait for.
@@ -77,6 +83,18 @@ class Locks {
       }
       throw error;
     }
+  }
+
+  /**
+   * Replaces one version of the data, once no other request holds the lock. Returns false if the session is gone.
+   * @type {(id: string, data: string, version: number, visit?: Visit) => Promise<boolean>}
+   */
+  replace(id, data, version, visit) {
+    // With the nonce, a retry after a lost reply does not conflict with its own write and apply the change twice.
+    const options = { version, token: visit?.lock?.token, route: visit?.route, nonce: newNonce() };
+    if (!visit) return this.#client.set(id, data, options);
+    return this.#waiting(this.#wait(visit), (wait, channel) => (
+      this.#client.set(id, data, { ...options, wait }, true, channel)));
   }
 
   /**
@@ -101,10 +119,10 @@ class Locks {
   /**
    * A wait would block the shared connection, so a command is repeated on a connection of its own if it has to wait.
    * Without one, as with the app's own client, it polls.
-   * @type {<T>(milliseconds: number, send: (wait: number, channel?: import('./channel').Channel) => Promise<T>) =>
-   *   Promise<T>}
+   * @type {<T>(milliseconds: number, send: (wait: number, channel?: import('./channel').Channel) => Promise<T>,
+   *   willPoll?: () => Promise<void>) => Promise<T>}
    */
-  async #waiting(milliseconds, send) {
+  async #waiting(milliseconds, send, willPoll) {
     const deadline = performance.now() + milliseconds;
     // The daemon must reply before the connection times out.
     const patience = 0.6 * this.#client.channel.timeoutMilliseconds;
@@ -122,7 +140,7 @@ class Locks {
           channel = this.#client.channel.dedicated();
           if (channel) this.#channelCount += 1;
         }
-        if (!channel) await sleep(POLL_MILLISECONDS * (0.5 + Math.random() / 2));
+        if (!channel) await Promise.all([willPoll?.(), sleep(POLL_MILLISECONDS * (0.5 + Math.random() / 2))]);
       }
     } finally {
       channel?.close();

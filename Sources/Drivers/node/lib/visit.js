@@ -65,8 +65,11 @@ class Visit {
     return net.isIP(address) ? address : undefined;
   }
 
-  /** @returns {string} */
-  get path() { return `${this.request.originalUrl ?? this.request.url ?? ''}`.split('?', 1)[0]; }
+  /** Express also routes an absolute URL and repeated slashes, which must not avoid a lock. */
+  get path() {
+    const [target] = `${this.request.originalUrl ?? this.request.url ?? ''}`.split('?', 1);
+    return target.replace(/^\w+:\/\/[^/]*/, '').replace(/[/\\]+/g, '/');
+  }
 
   /** The session is read before Express routes the request, so turns go by the path. */
   get route() { return `${this.request.method} ${this.path}`; }

@@ -56,6 +56,8 @@ final class Session
     private bool $hasFormerData = false;
     /** A guest's former data after a rotation. A save then stores the request's own changes as a new session. */
     private ?string $guestData = null;
+    /** The data that was read, after another request has beaten a rotation. A change can then no longer be stored. */
+    private ?string $replacedData = null;
     private ?HoldfastException $failure = null;
 
     public function __construct(
@@ -164,10 +166,11 @@ final class Session
                 // The former data may hold a login that the driver cannot see.
                 $changes = $this->format->changes($data, $this->guestData);
                 $changes === null || $this->create($newId, $changes, $this->options());
-            } elseif ($this->id === null) {
+            } elseif ($this->id === null && $this->replacedData === null) {
                 $this->isEnded || $this->create($newId, $data, $this->options());
-            } elseif ($this->hasFormerData) {
-                $isLost = $data !== $this->data && $this->writer->isChange($data, $this->data);
+            } elseif ($this->id === null || $this->hasFormerData) {
+                $base = $this->replacedData ?? $this->data;
+                $isLost = $data !== $base && $this->writer->isChange($data, $base);
                 // A framework that always sends its cookie must not send this id.
                 $this->forget(true);
                 $isLost && $this->writer->fail('LOCKBUSY another request has given the session a new ID');
@@ -237,8 +240,9 @@ final class Session
         $this->attempt(function () use ($newId, $data): void {
             if ($this->id !== null && !$this->move($newId, $data, array_intersect_key($this->options(), ['IP' => 0]))) {
                 $guestData = $this->hasFormerData && $this->anyUser() === null ? $this->data : null;
+                $replacedData = $this->read($this->id) === Backend::SUPERSEDED ? $this->data : null;
                 $this->forget(true);
-                $this->guestData = $guestData;
+                [$this->guestData, $this->replacedData] = [$guestData, $replacedData];
             }
         });
     }
@@ -468,7 +472,7 @@ final class Session
         $this->release();
         [$this->id, $this->data, $this->user, $this->isEnded] = [null, '', null, $isEnded];
         $this->wasSuperseded = $this->wasLostAtRead = $this->hasFormerData = false;
-        $this->guestData = $this->ttlSeconds = null;
+        $this->guestData = $this->replacedData = $this->ttlSeconds = null;
     }
 
     /** @return array<string, list<string|int>> */

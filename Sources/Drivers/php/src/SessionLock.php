@@ -49,6 +49,8 @@ final class SessionLock
     public function serve(string $method, string $path, ?string $pattern): void
     {
         [$this->route, $this->label] = ["$method " . ($pattern ?? $path), trim("$method $pattern")];
+        // Another spelling of the path must not avoid the lock.
+        $path = preg_replace(['~^\w+://[^/]*~', '~//+~'], ['', '/'], $path);
         if (array_filter($this->settings->lockPaths, static fn (string $each) => str_starts_with($path, $each))) {
             $this->choose(true);
         }
@@ -82,7 +84,8 @@ final class SessionLock
     /** Like `Backend::get()`, after the wait for the lock or the turn. */
     public function open(#[\SensitiveParameter] string $id, ?string $ip): Record|string
     {
-        if ($this->locks === false || $this->holderInThisRequest($id) !== null) {
+        $holder = $this->holderInThisRequest($id);
+        if ($this->locks === false || ($holder !== null && ($holder->isExclusive || !$this->locks))) {
             return $this->backend->get($id, $ip);
         }
         $record = $this->locks
@@ -127,12 +130,13 @@ final class SessionLock
     /** A second session object for the same id would otherwise wait for its own request. */
     private function holderInThisRequest(#[\SensitiveParameter] string $id): ?self
     {
+        $holder = null;
         foreach (self::$held ?? [] as $lock => $processId) {
             if ($lock->backend === $this->backend && $lock->id === $id && $processId === getmypid()) {
-                return $lock;
+                $holder = $holder?->isExclusive ? $holder : $lock;
             }
         }
-        return null;
+        return $holder;
     }
 
     /** After `exit` or a fatal error, the connection stays open if a child process has inherited it. */

@@ -16,8 +16,8 @@ UserKey = Union[str, Callable[[Mapping[str, Any]], object], Literal[False], None
 
 # Flask and Starlette keep the lifetime of a single session under this key, in seconds.
 LIFETIME_KEY = "_lifetime"
-# The last write wins for these. The second is Django's lifetime, and Flask-Login sets the third on reads.
-BOOKKEEPING_KEYS = (LIFETIME_KEY, "_session_expiry", "_fresh")
+# The last write wins for these: the lifetimes, the mark that Flask-Login sets on reads, and flash messages.
+BOOKKEEPING_KEYS = (LIFETIME_KEY, "_session_expiry", "_fresh", "_flashes", "_messages")
 _MISSING = object()
 
 

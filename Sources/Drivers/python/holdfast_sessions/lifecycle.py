@@ -39,6 +39,7 @@ class Lifecycle(SessionWriter):
             data.update(changes)
             self.is_detached = False
         if self.is_detached:
+            self._fail_if_lost(data)
             return False
         if self.id is None:
             if data:
@@ -203,6 +204,7 @@ class Lifecycle(SessionWriter):
 
     def release(self) -> Operation[None]:
         """Releases the lock or turn. A later read, such as one in a streamed body, takes neither."""
+        self._shared_keys = self._exempt_keys()
         lock, self.lock = self.lock, None
         if lock:
             yield from lock.release()

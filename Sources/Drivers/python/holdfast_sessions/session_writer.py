@@ -79,6 +79,8 @@ class SessionWriter(SessionReader):
             except redis.ResponseError as error:
                 if error_code(error) in UNKNOWN_CODES:
                     return self._detach()
+                if str(error).startswith(_OVERLAP) and not self.policy.route:
+                    yield from self._reload(data)
                 if error_code(error) != "CONFLICT":
                     raise
             if not (yield from self._rebase(data)):
@@ -88,6 +90,19 @@ class SessionWriter(SessionReader):
             raise SessionConflictError(_CONFLICT)
         self._note_stored(data, encoded)
         return True
+
+    def _reload(self, data: Data) -> Operation[None]:
+        """Discards the changes of a job's or a socket's session, whose later saves would otherwise all conflict."""
+        if (reply := (yield from self._peek())) and (stored := self._format.decode(fields(reply)[0])) is not None:
+            dict.clear(data)
+            dict.update(data, stored)
+            self._note_read(fields(reply), stored)
+
+    def _fail_if_lost(self, data: Data) -> None:
+        """Raises if a failed rotation has left changes that can no longer be stored."""
+        if self._has_lost_rotation and self._is_checked:
+            if {*self._format.changed_keys(data, self._format.loads(self._base))} - {*self._exempt_keys()}:
+                raise SessionBusyError("LOCKBUSY another request has given the session a new ID")
 
     @property
     def _holder(self) -> SessionLock | None:
@@ -99,7 +114,7 @@ class SessionWriter(SessionReader):
 
     def _exempt_keys(self) -> list[str]:
         """A request does not conflict with its own sub-requests and other stores."""
-        keys = {*BOOKKEEPING_KEYS, *self.options.last_write_wins}
+        keys = {*BOOKKEEPING_KEYS, *self.options.last_write_wins, *self._shared_keys}
         for writer, base, data in self._holder.saves if self._holder else ():
             if writer != id(self) and (before := self._format.decode(base)) is not None:
                 keys.update(self._format.changed_keys(self._format.decode(data) or {}, before))
@@ -107,7 +122,8 @@ class SessionWriter(SessionReader):
 
     def _write(self, encoded: bytes) -> Operation[None]:
         holder, policy, arguments = self._holder, self.policy, ["NONCE", secrets.token_hex(16)]
-        if self._is_checked:
+        # Code without a request of its own may be running under the lock that it would wait for.
+        if self._is_checked and (holder or policy.route):
             arguments += ["WAIT", str(min(policy.wait, policy.patience))]
         ends = holder is self.lock and self.is_last_save and self._is_checked
         if holder and holder.token and self._is_checked:
@@ -185,6 +201,7 @@ class SessionWriter(SessionReader):
         except redis.ResponseError as error:
             if error_code(error) not in UNKNOWN_CODES:
                 raise
+            self._has_lost_rotation = str(error).startswith("NOSESSION regenerated")
             return self._detach()
         self._move_to(text(fields(reply)[0]))
         return True

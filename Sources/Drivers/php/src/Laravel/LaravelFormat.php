@@ -72,8 +72,9 @@ final class LaravelFormat implements LinkingFormat
     public function appChanges(string $data, string $base): ?Changes
     {
         $before = $this->decode($base) ?? [];
-        // Every request removes the previous one's flash data, and AuthenticateSession stores the password's hash.
-        $isRoutine = fn (string $key, bool $isRemoval): bool => in_array($key, ['_previous', '_flash'], true)
+        // Every request removes the previous one's flash data, and AuthenticateSession stores the password's hash. Any
+        // new CSRF token is as good as another.
+        $isRoutine = fn (string $key, bool $isRemoval): bool => in_array($key, ['_previous', '_flash', '_token'], true)
             || ($isRemoval ? in_array($key, self::flashed($before), true) : str_starts_with($key, 'password_hash_'));
         return (new Changes($before, $this->decode($data) ?? []))->without($isRoutine);
     }

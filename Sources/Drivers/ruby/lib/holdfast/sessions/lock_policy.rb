@@ -40,7 +40,7 @@ module Holdfast
       def check
         return {} unless @checks
 
-        keys = JSON.generate([*Payload::OWN_KEYS, *@settings[:last_write_wins], *@own_keys])
+        keys = JSON.generate([*Payload::OWN_KEYS, 'flash', *@settings[:last_write_wins], *@own_keys])
         # A path could hold a secret.
         advice = "Route: #{pattern || @request.request_method}. Lock the route, or list the key in last_write_wins."
         { check: true, lastwins: keys, wait: @client.wait_option(@wait), route: @route, advice: }
@@ -65,7 +65,10 @@ module Holdfast
 
       def choice_in(options) = %i[lock lock_wait].map { |name| options&.[](name) }
 
-      def listed? = @settings[:lock_paths].any? { |path| @request.path.squeeze('/').start_with?(path) }
+      # Another spelling of the path must not avoid the lock.
+      def listed?
+        @settings[:lock_paths].any? { |path| ::Rack::Utils.unescape_path(@request.path).b.squeeze('/').start_with?(path.b) }
+      end
 
       # Rails and Sinatra know the route once they have dispatched the request.
       def pattern

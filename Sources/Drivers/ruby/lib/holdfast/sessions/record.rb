@@ -104,9 +104,9 @@ module Holdfast
           return moved(new_id, text, options[:user], changes[:version] == @version) if result == :moved
 
           stored = @client.get(id, ip: options[:ip]) if result == :conflict
-          return @state = :gone unless stored.is_a?(Client::Stored) && Payload.parse(stored.data)
+          return not_moved(text, options[:user]) unless stored.is_a?(Client::Stored) && Payload.parse(stored.data)
 
-          @client.set(id, text, version: @version, merge: @text, **check, dryrun: true) unless locked? || check.empty?
+          try_out(text) unless locked?
           version = stored.version
           data = Payload.merge(text, @text, stored.data)
         end
@@ -136,6 +136,15 @@ module Holdfast
       private
 
       def check = @policy&.check || {}
+
+      # Raises if writing the text would lose another request's change, or if another request has replaced the id.
+      def try_out(text) = check.empty? || @client.set(id, text, version: @version, merge: @text, **check, dryrun: true)
+
+      # A login stores its changes in a new session, but those of a rotation are lost.
+      def not_moved(text, user)
+        @state = :gone
+        try_out(text) unless user || text == @text
+      end
 
       # A request that was forwarded with the same env has finished, but its record still serves the outer request.
       def outer_records
