@@ -129,9 +129,9 @@ class Holdfast(SavingInterface):
         state.run(state.lifecycle.rotate())
 
     def release(self) -> None:
-        """Releases the session's lock or turn early. Changes are still saved with the response."""
+        """Saves the changes so far, and releases the session's lock or turn early."""
         state = current_state()
-        state.run(state.lifecycle.release())
+        state.run(state.lifecycle.save_and_release(state.values))
 
     def set_lifetime(self, lifetime: int | timedelta) -> None:
         """Makes this session permanent, with its own idle timeout and cookie lifetime, in seconds."""

@@ -129,8 +129,10 @@ class Holdfast:
         await self._client.run(lifecycle.rotate())
 
     async def release(self, request: HTTPConnection) -> None:
-        """Releases the session's lock or turn early. Changes are still saved with the response."""
-        await self._client.run(_state(request).lifecycle.release())
+        """Saves the changes so far, and releases the session's lock or turn early."""
+        state = _state(request)
+        # The response renews the cookie of a session that has changed.
+        state.is_marked |= await self._client.run(state.lifecycle.save_and_release(state.data))
 
     async def set_lifetime(self, request: HTTPConnection, lifetime: int | timedelta) -> None:
         """Gives this session its own idle timeout and cookie lifetime, in seconds."""

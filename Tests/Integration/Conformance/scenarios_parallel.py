@@ -43,7 +43,8 @@ def parallel_rotations_fail_the_change_that_is_not_stored(site):
     browser, _ = shopper(site)
     with site.paused(browser.copy(), [["get", "cart"]], [["rotate"], ["append", "cart", "a"]]) as slow:
         browser.do(["rotate"], ["append", "cart", "b"])
-    expect((slow.result().status, site.cookie in slow.result().cookies), (503, False), "the status, and a cookie header")
+    expect((slow.result().status, site.cookie in slow.result().cookies), (503, False),
+           "the status, and a cookie header")
     expect(browser.get("cart"), "b", "the cart")
 
 
@@ -62,12 +63,13 @@ def parallel_changes_of_one_key_fail_the_later_save(site):
 
 @scenario(daemon=True, unless="locks")
 def parallel_changes_that_agree_are_no_conflict(site):
-    browser, other = shopper(site, ["set", "flash", "1"], ["set", "seen", now(-600)], ["set", "free", "1"])
-    both = ["delete", "flash"], ["set", "locale", "en"]
-    with site.paused(browser.copy(), [*both, ["set", "seen", now(-5)], ["set", "free", "2"], ["set", "a", "1"]]) as slow:
+    browser, other = shopper(site, ["set", "notice", "1"], ["set", "seen", now(-600)], ["set", "free", "1"])
+    both = ["delete", "notice"], ["set", "locale", "en"]
+    own = ["set", "seen", now(-5)], ["set", "free", "2"], ["set", "a", "1"]
+    with site.paused(browser.copy(), [*both, *own]) as slow:
         other.do(*both, ["set", "seen", now()], ["set", "free", "3"], ["set", "b", "2"])
     expect(slow.result().status, 200, "the slow request's status")
-    expect(browser.do(*(["get", key] for key in ("flash", "locale", "free", "a", "b"))), [None, "en", "2", "1", "2"],
+    expect(browser.do(*(["get", key] for key in ("notice", "locale", "free", "a", "b"))), [None, "en", "2", "1", "2"],
            "the session")
 
 
@@ -111,7 +113,7 @@ def parallel_requests_of_a_listed_path_lock_until_the_release(site):
     with site.paused(listed.copy(), [["get", "cart"]]):
         expect_busy(site, listed)
     with site.paused(listed.copy(), [["set", "a", "1"], ["release"]]) as released:
-        listed.do(["append", "cart", "b"])
+        expect(listed.do(["get", "a"], ["append", "cart", "b"])[0], "1", "a change from before the release")
     expect((released.result().status, browser.do(["get", "a"], ["get", "cart"])), (200, ["1", "b"]),
            "the status and the session after an early release")
 

@@ -46,10 +46,20 @@ extension WebSession {
     }
   }
 
-  /// Releases the session's lock or turn early. Changes are still saved at the end of the request.
-  public func release() async {
-    await exclusively {
+  /// Saves the changes so far, and releases the session's lock or turn early.
+  ///
+  /// - Throws: ``HoldfastError`` if the changes cannot be saved.
+  public func release() async throws {
+    try await exclusively {
       mayLock = false
+      if case .live = state, !isFinished {
+        try await save()
+        // The version stays, so that a later save is merged with other requests' changes.
+        if case .live(var stored) = state {
+          stored.base = values
+          state = .live(stored)
+        }
+      }
       await unlock()
     }
   }

@@ -71,7 +71,7 @@ extension WebSession {
     }
   }
 
-  private func save() async throws {
+  func save() async throws {
     switch state {
     case .unread, .superseded: break
     case .empty: if !values.keys.isEmpty { try await create(user: nil) }

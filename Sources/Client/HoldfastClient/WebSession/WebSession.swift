@@ -20,7 +20,7 @@ public actor WebSession {
     var id: SessionID
     var user: String?
     /// The data as last read or written, and its version.
-    let base: SessionValues
+    var base: SessionValues
     let version: Int64
   }
 

@@ -82,6 +82,10 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
 
   /** @param {any} options */
   middleware(options) {
+    const misplaced = ['lock', 'lockPaths', 'lockWaitSeconds', 'lastWriteWins'].find((name) => name in (options ?? {}));
+    if (misplaced) {
+      warnOnce(this.#settings.logger, `ignoring the option ${misplaced} of middleware(); pass it to the store`);
+    }
     const all = { resave: false, saveUninitialized: false, ...options, store: this };
     const middleware = expressSession(all);
     if ((options?.store ?? this) !== this) {

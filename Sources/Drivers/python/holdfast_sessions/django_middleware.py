@@ -105,7 +105,7 @@ class SessionMiddleware(DjangoMiddleware):
         session._state.is_last_save = True
         if not session.accessed:
             # Renewing the cookie needs neither the lock nor a turn.
-            session.release()
+            session._release()
         if session.modified:
             session._skip_redundant_save()
         elif settings.SESSION_SAVE_EVERY_REQUEST:
@@ -163,4 +163,4 @@ def _serving(request: HttpRequest) -> contextlib.AbstractContextManager[None]:
 
 def _release_lock(request: HttpRequest) -> None:
     if isinstance(session := getattr(request, _OWN_SESSION, None), SessionStore):
-        session.release()
+        session._release()

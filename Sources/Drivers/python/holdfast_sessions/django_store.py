@@ -158,7 +158,11 @@ class SessionStore(SessionBase):
             self._run(self._state.delete(key))
 
     def release(self) -> None:
-        """Releases the session's lock or turn early, so that its next request can start."""
+        """Saves the changes so far, and releases the session's lock or turn early."""
+        self.is_locking = self._may_lock = False
+        self._run(self._state.save_and_release(getattr(self, "_session_cache", None)))
+
+    def _release(self) -> None:
         self.is_locking = self._may_lock = False
         if self._state.lock:
             run(self._state.release())

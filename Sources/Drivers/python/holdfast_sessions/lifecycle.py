@@ -39,7 +39,7 @@ class Lifecycle(SessionWriter):
             data.update(changes)
             self.is_detached = False
         if self.is_detached:
-            self._fail_if_lost(data)
+            yield from self._fail_if_lost(data)
             return False
         if self.id is None:
             if data:
@@ -201,6 +201,19 @@ class Lifecycle(SessionWriter):
         if (yield from self.destroy(session_id)) and session_id == self.next_id:
             self.next_id, self._identity, self.is_discarded = None, self.user, True
             self._detach()
+
+    def save_and_release(self, data: Data | None) -> Operation[bool]:
+        """Lets the next request start, and see the changes so far. Returns whether there were any.
+
+        A pending login or logout is stored only with the response, so that request keeps its lock.
+        """
+        has_changes = data is not None and self.id is not None and not self.is_unchanged(data)
+        if data is not None and has_changes:
+            if self.next_id or self._is_clearing or self.changes_identity(data):
+                return False
+            yield from self._update(data, self._format.dumps(data), renews_cookie=False)
+        yield from self.release()
+        return has_changes
 
     def release(self) -> Operation[None]:
         """Releases the lock or turn. A later read, such as one in a streamed body, takes neither."""

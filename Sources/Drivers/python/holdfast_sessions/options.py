@@ -71,6 +71,8 @@ class Options:
     last_write_wins: Sequence[str] = ()
 
     def __post_init__(self) -> None:
+        # The text "false" from an environment variable would count as true.
+        _require("lock", not isinstance(self.lock, str), "None, True or False")
         object.__setattr__(self, "lock", None if self.lock is None else bool(self.lock))
         object.__setattr__(self, "lock_wait", Options.lock_wait if self.lock_wait is None else self.lock_wait)
         _require("url", isinstance(self.url, (str, os.PathLike)) and self.url != "", "a socket path or a URL")

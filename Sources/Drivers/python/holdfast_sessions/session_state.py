@@ -50,8 +50,8 @@ class SessionState:
         # Returns the user who is logged in to the request that makes the lookup.
         self.viewer: Callable[[], str | None] = lambda: None
         self.is_discarded = False
-        # Another request changed the id first, when this one tried to.
-        self._has_lost_rotation = False
+        # The id that this request could not change, because it had already been replaced or revoked.
+        self._lost_id: str | None = None
         # The keys that this request's other stores saved before it released its lock or turn.
         self._shared_keys: list[str] = []
         # The id of a session that still has the data of the `GuestCookie` from which it was adopted.

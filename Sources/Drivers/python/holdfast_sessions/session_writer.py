@@ -98,11 +98,14 @@ class SessionWriter(SessionReader):
             dict.update(data, stored)
             self._note_read(fields(reply), stored)
 
-    def _fail_if_lost(self, data: Data) -> None:
-        """Raises if a failed rotation has left changes that can no longer be stored."""
-        if self._has_lost_rotation and self._is_checked:
-            if {*self._format.changed_keys(data, self._format.loads(self._base))} - {*self._exempt_keys()}:
-                raise SessionBusyError("LOCKBUSY another request has given the session a new ID")
+    def _fail_if_lost(self, data: Data) -> Operation[None]:
+        """Raises if another request's rotation has beaten this one's, whose changes can then not be stored."""
+        if self._lost_id and self._is_checked and (encoded := self._format.dumps(data)) != self._base:
+            try:
+                yield from self._set(self._lost_id, encoded, "DRYRUN")
+            except redis.ResponseError as error:
+                if error_code(error) not in UNKNOWN_CODES:
+                    raise
 
     @property
     def _holder(self) -> SessionLock | None:
@@ -128,17 +131,17 @@ class SessionWriter(SessionReader):
         ends = holder is self.lock and self.is_last_save and self._is_checked
         if holder and holder.token and self._is_checked:
             arguments += ["TOKEN", text(holder.token), *["UNLOCK"] * ends]
-        yield from self._set(encoded, *arguments)
+        yield from self._set(self.id, encoded, *arguments)
         if holder and ends:
             holder.forget()
         elif holder:
             holder.saves.append((id(self), self._base, encoded))
 
-    def _set(self, encoded: bytes, *arguments: Any) -> Operation[None]:
+    def _set(self, session_id: str | None, encoded: bytes, *arguments: Any) -> Operation[None]:
         check = ["CHECK", "LASTWINS", json.dumps(self._exempt_keys())] if self._is_checked else []
         route = ["ROUTE", self.policy.route] if self.policy.route and self.policy.locks is None else []
         try:
-            yield from send("SESSION.SET", self.id, encoded, "VERSION", self._version, "MERGE", self._base,
+            yield from send("SESSION.SET", session_id, encoded, "VERSION", self._version, "MERGE", self._base,
                             *check, *route, *arguments)
         except redis.ResponseError as error:
             raise self._explained(error) if str(error).startswith(_OVERLAP) else error from None
@@ -151,7 +154,7 @@ class SessionWriter(SessionReader):
         if not self._is_checked or (self._holder and (yield from self._holder.extend())):
             return
         try:
-            yield from self._set(self._format.dumps(data), "DRYRUN")
+            yield from self._set(self.id, self._format.dumps(data), "DRYRUN")
         except redis.ResponseError as error:
             if error_code(error) not in ("CONFLICT", *UNKNOWN_CODES):
                 raise
@@ -201,7 +204,7 @@ class SessionWriter(SessionReader):
         except redis.ResponseError as error:
             if error_code(error) not in UNKNOWN_CODES:
                 raise
-            self._has_lost_rotation = str(error).startswith("NOSESSION regenerated")
+            self._lost_id = self.id
             return self._detach()
         self._move_to(text(fields(reply)[0]))
         return True

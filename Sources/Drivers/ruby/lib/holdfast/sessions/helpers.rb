@@ -43,7 +43,7 @@ module Holdfast
         user
       end
 
-      # Releases the session's lock or turn early. Changes are still saved with the response.
+      # Saves the changes so far, and releases the session's lock or turn early.
       def release(env) = visit(env)&.release
 
       # Lists a user's sessions as hashes of handle, created, seen, ttl (in milliseconds), ip, meta, user_agent and

@@ -67,7 +67,9 @@ module Holdfast
 
       # Another spelling of the path must not avoid the lock.
       def listed?
-        @settings[:lock_paths].any? { |path| ::Rack::Utils.unescape_path(@request.path).b.squeeze('/').start_with?(path.b) }
+        @settings[:lock_paths].any? do |path|
+          ::Rack::Utils.unescape_path(@request.path).b.squeeze('/').start_with?(path.b)
+        end
       end
 
       # Rails and Sinatra know the route once they have dispatched the request.

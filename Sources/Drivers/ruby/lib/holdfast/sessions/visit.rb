@@ -46,8 +46,9 @@ module Holdfast
       # Rack may now load the session only to renew its cookie, which needs neither the lock nor a turn.
       def note_response = (@has_responded = true)
 
-      # Releases the lock or turn. Changes are still saved with the response.
+      # Saves the changes so far, and releases the lock or turn.
       def release
+        save if @record&.stored?
         note_response
         @record&.unlock
       end

@@ -42,7 +42,7 @@ struct Steps {
       let count = try await (session.value(Int.self, forKey: step[1]) ?? 0) + 1
       try await session.setValue(count, forKey: step[1])
       return count
-    case "release": await session.release()
+    case "release": try await session.release()
     case "delete": try await session.removeValue(forKey: step[1])
     case "user": return try await session.user()
     case "login": try await session.login(step[1])
