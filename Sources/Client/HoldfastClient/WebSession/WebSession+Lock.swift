@@ -96,7 +96,8 @@ extension WebSession {
   /// Only the daemon has turns, so a short wait for a second lock stands in for one.
   private func openInOtherStore(_ id: SessionID, locks: Bool) async throws -> Session {
     let former = try await store.load(id, address: address)
-    guard let name = locks ? id : SessionID("turn-" + id.text.prefix(200)) else { return former }
+    let otherDigit = id.text.hasPrefix("f") ? "0" : "f"
+    guard let name = locks ? id : SessionID(otherDigit + id.text.dropFirst()) else { return former }
     do {
       let wait = locks ? lockWait : Self.inMemoryTurnWait
       let granted = try await store.lock(name, ttl: settings.lockTimeout, wait: wait)
