@@ -46,6 +46,9 @@ class SettingTests(unittest.TestCase):
         self.check("lock_paths", "HOLDFAST_SESSION_LOCK_PATHS", ([], ["/cart", "/"], ("/cart",)),
                    ("/", "/cart", ["cart"], ["/cart", ""], [b"/cart"], [None], True))
 
+    def test_lock_is_not_text(self):
+        self.check("lock", "HOLDFAST_SESSION_LOCK", (None, True, False, 1), ("false", "0"))
+
     def test_last_write_wins_is_a_list_of_keys(self):
         self.check("last_write_wins", "HOLDFAST_SESSION_LAST_WRITE_WINS", ([], ["seen", "tab"], ("seen",)),
                    ("seen", [1], ["seen", None], {"seen": True}, True))
@@ -62,16 +65,38 @@ class SettingTests(unittest.TestCase):
 
 
 class ConflictTests(unittest.TestCase):
-    def save_twice(self, value):
-        """Two stores read the session, and then save the same value."""
+    def changed_stores(self, key, *values):
+        """Returns stores that have all read one session, and then changed the key."""
         original = holdfast_django.SessionStore()
-        original["key"] = "before"
+        original[key] = "before"
         original.save()
-        stores = [holdfast_django.SessionStore(original.session_key) for _ in range(2)]
-        for store in stores:
-            store["key"] = value
-        for store in stores:
+        stores = [holdfast_django.SessionStore(original.session_key) for _ in values]
+        for store, value in zip(stores, values, strict=True):
+            store[key] = value
+        return stores
+
+    def save_twice(self, value, key="key"):
+        for store in self.changed_stores(key, value, value):
             store.save()
+
+    def test_flash_messages_do_not_conflict(self):
+        self.assertRaises(SessionBusyError, self.save_twice, ["message"])
+        for key in ("_messages", "_flashes"):
+            self.save_twice(["message"], key)
+
+    def test_a_jobs_store_recovers_from_a_conflict(self):
+        first, job = self.changed_stores("count", 1, 2)
+        first.save()
+        self.assertRaises(SessionBusyError, job.save)
+        job["count"] += 1
+        job.save()
+        self.assertEqual(holdfast_django.SessionStore(job.session_key)["count"], 2)
+
+    def test_a_jobs_store_does_not_wait_for_the_lock(self):
+        [job] = self.changed_stores("progress", 50)
+        support.call("SESSION.LOCK", job.session_key)
+        job.save()
+        self.assertEqual(holdfast_django.SessionStore(job.session_key)["progress"], 50)
 
     def test_both_backends_agree_on_equal_changes(self):
         for url in support.BACKENDS:
