@@ -31,15 +31,16 @@ from holdfast_sessions.django_helpers import (
     logout_everywhere, logout_others, on_revocation, revoke, watch,
 )
 from holdfast_sessions.django_middleware import ASGIMiddleware, SessionMiddleware
+from holdfast_sessions.django_serializer import PickleSerializer
 from holdfast_sessions.django_store import SessionStore
 from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
 
 __all__ = [
-    "ASGIMiddleware", "Device", "RememberMeError", "Revocation", "RevocationEvent", "SessionBusyError",
-    "SessionConflictError", "SessionLimitError", "SessionMiddleware", "SessionStore", "acount_failed_login", "adevices",
-    "alogout_everywhere", "alogout_others", "arevoke", "cached_database_sessions", "call", "count_failed_login",
-    "database_sessions", "devices", "logout_everywhere", "logout_others", "on_revocation", "revoke", "session_lock",
-    "session_lock_exempt", "watch",
+    "ASGIMiddleware", "Device", "PickleSerializer", "RememberMeError", "Revocation", "RevocationEvent",
+    "SessionBusyError", "SessionConflictError", "SessionLimitError", "SessionMiddleware", "SessionStore",
+    "acount_failed_login", "adevices", "alogout_everywhere", "alogout_others", "arevoke", "cached_database_sessions",
+    "call", "count_failed_login", "database_sessions", "devices", "logout_everywhere", "logout_others", "on_revocation",
+    "revoke", "session_lock", "session_lock_exempt", "watch",
 ]
 
 auth.user_login_failed.connect(django_helpers.on_login_failed)

@@ -10,6 +10,7 @@ import redis
 from asgiref.sync import sync_to_async
 from django.contrib import auth
 from django.contrib.sessions.backends.base import SessionBase, UpdateError
+from django.contrib.sessions.serializers import JSONSerializer
 from django.http import HttpRequest
 
 from . import django_caller, django_settings
@@ -24,6 +25,7 @@ from .operation import Operation, T
 _EXPIRY_KEY = "_session_expiry"
 _LOGIN_KEYS = (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY)
 _REQUEST_ATTRIBUTES = ("_state", "_request", "_caller", "_rejection", "failure", "is_locking", "_may_lock")
+_USE_PICKLE = 'To store such values, set SESSION_SERIALIZER = "holdfast_django.PickleSerializer".'
 
 
 class SessionStore(SessionBase):
@@ -218,7 +220,12 @@ class SessionStore(SessionBase):
             raise
 
     def _dumps(self, data: Data) -> bytes:
-        return bytes(self.serializer().dumps(data))
+        try:
+            return bytes(self.serializer().dumps(data))
+        except TypeError as error:
+            if self.serializer is JSONSerializer:
+                raise TypeError(f"{error}. {_USE_PICKLE}") from error
+            raise
 
     def _loads(self, encoded: bytes) -> Any:
         return self.serializer().loads(encoded)

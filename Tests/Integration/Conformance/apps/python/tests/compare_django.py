@@ -13,6 +13,7 @@ from django.test import override_settings
 from django_site import Browser, new_user
 
 STOCK = "django.contrib.sessions"
+ENGINES = {"stock": f"{STOCK}.backends.db", "cache": f"{STOCK}.backends.cache"}
 # Each of these also has an asynchronous version.
 CALLS = (
     "get(K)", "pop(K, V)", "setdefault(K, V)", "update({K: V})", "has_key(K)", "set_test_cookie()",
@@ -45,6 +46,7 @@ class DjangoTests(comparison.Comparison, unittest.TestCase):
             r"; .*cycle_key.*(type\(s\)\(s|load\()"),
         "chosen-key": Difference([["s.save()", "s.save(must_create=True)"]]),
         "deleted-session": Difference([["s.save()"], ["s.update({'a': 1})", "s.delete()"]]),
+        "json-values": Difference([["s.update({'cart': {7: (1, 2)}})"]], store="cache"),
         "no-model": Difference([["s.model, s.get_model_class, s.create_model_instance, s.acreate_model_instance"]]),
     }
 
@@ -58,8 +60,8 @@ class DjangoTests(comparison.Comparison, unittest.TestCase):
         return SessionStore()
 
     def request(self, store, cookies, steps):
-        engine = f"{STOCK}.backends.db" if store == "stock" else f"{store}_django"
-        middleware, results = f"{STOCK}.middleware" if store == "stock" else engine, []
+        engine = ENGINES.get(store, f"{store}_django")
+        middleware, results = f"{STOCK}.middleware" if store in ENGINES else engine, []
 
         def view(request):
             names = {

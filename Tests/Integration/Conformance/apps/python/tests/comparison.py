@@ -39,6 +39,8 @@ class Difference(NamedTuple):
 
     example: list
     trigger: str = "(?!)"
+    # The store from which the driver differs, if the framework has several.
+    store: str = "stock"
 
 
 @functools.cache
@@ -132,8 +134,8 @@ class Comparison:
     def test_the_manual_lists_exactly_the_differences(self):
         listed = re.findall(rf"^\| {self.framework} \| `(.+?)` \|", TABLE.read_text("utf-8"), re.MULTILINE)
         self.assertCountEqual(listed, self.differences)
-        for name, (example, _) in self.differences.items():
-            self.assertNotEqual(self.play(example, "holdfast"), self.play(example, "stock"), f"{name} is unused")
+        for name, (example, _, store) in self.differences.items():
+            self.assertNotEqual(self.play(example, "holdfast"), self.play(example, store), f"{name} is unused")
 
     def test_the_steps_cover_the_public_interface(self):
         session, examples = self.stock_session(), [each.example for each in self.differences.values()]

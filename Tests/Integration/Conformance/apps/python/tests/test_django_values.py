@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Values that Django's cache engine accepts, and JSON does not."""
+import datetime
+import decimal
+import json
+import unittest
+import uuid
+
+import support
+from django.test import override_settings
+from django.utils.safestring import mark_safe
+from django_site import Browser
+
+from holdfast_django import SessionStore
+
+PICKLE = "holdfast_django.PickleSerializer"
+VALUES = {
+    "date": datetime.date(2027, 1, 5), "price": decimal.Decimal("1.10"), "order": uuid.UUID(int=5), "cart": {7: 2},
+    "pair": (1, [2]), "tags": {"a"}, "raw": b"\xff", "limit": float("inf"), "html": mark_safe("<b>"),
+    "deep": [{"at": datetime.timedelta(1)}], 0: "zero", "0": "text", "plain": {"items": [1, 1.5, None, True, "é"]},
+}
+
+
+def typed(session):
+    return {key: (type(value), value) for key, value in session.items()}
+
+
+def save(**values):
+    store = SessionStore()
+    store.update(values)
+    store.save()
+    return store.session_key
+
+
+class JSONTests(unittest.TestCase):
+    def test_the_error_names_the_setting(self):
+        for value in (VALUES["date"], {(1, 2): 3}):
+            self.assertRaisesRegex(TypeError, f'SESSION_SERIALIZER = "{PICKLE}"', save, a=value)
+
+    def test_stored_sessions_stay_readable_after_the_switch(self):
+        key = save(plain=VALUES["plain"])
+        with override_settings(SESSION_SERIALIZER=PICKLE):
+            self.assertEqual(SessionStore(key)["plain"], VALUES["plain"])
+
+
+class PickleTests(unittest.TestCase):
+    def setUp(self):
+        settings = override_settings(SESSION_SERIALIZER=PICKLE)
+        settings.enable()
+        self.addCleanup(settings.disable)
+
+    def test_values_come_back_as_from_the_cache_engine(self):
+        for engine, url in [("django.contrib.sessions.backends.cache", None),
+                            *(("holdfast_django", url) for url in support.BACKENDS)]:
+            with self.subTest(engine, url=url), override_settings(SESSION_ENGINE=engine, HOLDFAST_URL=url):
+                browser, seen = Browser(), {}
+                browser.text(lambda request: request.session.update(VALUES))
+                browser.text(lambda request, seen=seen: seen.update(typed(request.session)))
+                self.assertEqual(seen, typed(VALUES))
+
+    def test_the_daemon_merges_changes_to_different_keys(self):
+        key = save(date=VALUES["date"], cart={7: 2})
+        first, second = SessionStore(key), SessionStore(key)
+        first["date"], second["cart"] = datetime.date(2028, 1, 1), {7: 3}
+        first.save()
+        relay = support.Relay(self)
+        with override_settings(HOLDFAST_URL=relay.path):
+            second.save()
+        self.assertEqual(relay.take(), ["SET"])
+        self.assertEqual(dict(SessionStore(key).items()), {"date": datetime.date(2028, 1, 1), "cart": {7: 3}})
+
+    def test_a_value_that_looks_like_a_pickle_stays_data(self):
+        encoded = json.loads(support.call("SESSION.GET", save(date=VALUES["date"]))[0])["date"]
+        self.assertEqual(SessionStore(save(form=encoded))["form"], encoded)
+
+    def test_only_this_apps_pickles_are_loaded(self):
+        with override_settings(SECRET_KEY="of another app"):
+            key = save(date=VALUES["date"])
+        with self.assertLogs("holdfast_sessions", "ERROR"):
+            self.assertEqual(SessionStore(key).load(), {})
