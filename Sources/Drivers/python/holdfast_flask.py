@@ -90,7 +90,8 @@ class Holdfast(SavingInterface):
         self._latest = app
         app.session_interface = app.extensions["holdfast"] = self
         for error in (SessionUnavailableError, SessionLimitError):
-            app.register_error_handler(error, handle_error)
+            if error not in app.error_handler_spec[None][None]:
+                app.register_error_handler(error, handle_error)
         app.before_request_funcs.setdefault(None, []).insert(0, self._check_logins)
         # In debug mode, an exception skips save_session.
         app.teardown_request(finish_request)

@@ -16,7 +16,7 @@ import json
 import os
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal
@@ -27,24 +27,25 @@ if importlib.util.find_spec("holdfast_sessions") is None:
 
 from starlette.authentication import BaseUser, SimpleUser
 from starlette.datastructures import MutableHeaders
-from starlette.requests import HTTPConnection
+from starlette.requests import HTTPConnection, Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from holdfast_sessions import (
     ConfigurationError, Device, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
-    SessionLimitError, lock_policy, remember_me, users,
+    SessionLimitError, lock_policy, remember_me, starlette_nesting, users,
 )
 from holdfast_sessions.async_client import AsyncClient
 from holdfast_sessions.client import Client
 from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, UserKey, custom_lifetime, require_user_key
-from holdfast_sessions.errors import error_page, is_outage
+from holdfast_sessions.errors import is_outage
 from holdfast_sessions.headers import is_https, make_private
 from holdfast_sessions.lifecycle import Lifecycle
 from holdfast_sessions.lock import SessionLock
 from holdfast_sessions.lock_policy import session_lock, session_lock_exempt
 from holdfast_sessions.migration import PreviousStore
 from holdfast_sessions.options import DEFAULT_SOCKET, Options
+from holdfast_sessions.starlette_errors import error_response
 from holdfast_sessions.starlette_routes import find_route
 from holdfast_sessions.starlette_state import RequestState, Session, UnloadedSession
 from holdfast_sessions.visitor import Visitor
@@ -204,7 +205,8 @@ class Holdfast:
 
 
 class SessionMiddleware:
-    """Provides `request.session`. Responds with 503 in an outage and 409 to a rejected login.
+    """Provides `request.session`. Responds with 503 in an outage and 409 to a rejected login, unless the app has an
+    exception handler for that error.
 
     With `autoload=False`, only requests that call `Holdfast.load` read the session. With `persistent=False`, the
     cookie ends with the browser session unless `Holdfast.set_lifetime` was called. Unless `https_only` is set, the
@@ -215,19 +217,22 @@ class SessionMiddleware:
     def __init__(
         self, app: ASGIApp, holdfast: Holdfast, *, autoload: bool = True, persistent: bool = True,
         session_cookie: str = "session", path: str = "/", domain: str | None = None, https_only: bool | None = None,
-        same_site: Literal["lax", "strict", "none"] = "lax",
+        same_site: Literal["lax", "strict", "none"] = "lax", partitioned: bool = False,
     ) -> None:
-        self.app = app
+        self.app, self._partitioned = app, partitioned
         self._holdfast, self._autoload, self._persistent, self._cookie = holdfast, autoload, persistent, session_cookie
         self._attributes: dict[str, Any] = {
             "path": path, "domain": domain, "secure": https_only, "httponly": True, "samesite": same_site}
+        self._shared_cookie = starlette_nesting.SharedCookie(session_cookie, path, holdfast.load)
+        starlette_nesting.install()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
             await self._run_lifespan(scope, receive, send)
             return
         # A mounted app or a sub-request can share its scope with an enclosing request.
-        outer = {key: scope[key] for key in (_SCOPE_KEY, "session") if _SCOPE_KEY in scope and key in scope}
+        keys = (_SCOPE_KEY, starlette_nesting.SCOPE_KEY, "session")
+        outer = {key: scope[key] for key in keys if _SCOPE_KEY in scope and key in scope}
         try:
             await self._run_connection(scope, receive, send)
         finally:
@@ -240,19 +245,19 @@ class SessionMiddleware:
         lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous)
         lifecycle.visitor = _visitor(request)
         scope[_SCOPE_KEY] = RequestState(lifecycle, asyncio.Lock(), can_set_cookie=scope["type"] == "http")
-        scope["session"] = UnloadedSession()
+        scope["session"], scope[starlette_nesting.SCOPE_KEY] = UnloadedSession(), self._shared_cookie
         if scope["type"] == "websocket":
             await self._run_websocket(request, receive, send)
             return
-        endpoint, pattern = find_route(scope.get("app", self.app), scope)
+        endpoint, pattern, apps = find_route(scope.get("app", self.app), scope)
         policy = lock_policy.policy_of(holdfast._options, endpoint, scope["method"], scope["path"], pattern)
         lifecycle.lock = SessionLock(holdfast._client.keep_alive, lambda: policy)
         try:
-            await self._run_http(request, receive, send)
+            await self._run_http(request, apps, receive, send)
         finally:
             await self._release(lifecycle)
 
-    async def _run_http(self, request: HTTPConnection, receive: Receive, send: Send) -> None:
+    async def _run_http(self, request: HTTPConnection, apps: Sequence[object], receive: Receive, send: Send) -> None:
         state, is_replaced = _state(request), False
 
         async def start(message: Message, resends_cookie: bool = False) -> None:
@@ -261,10 +266,21 @@ class SessionMiddleware:
             self._add_headers(request, state, message, resends_cookie)
             await send(message)
 
-        async def respond(status: int, text: str, headers: dict[str, str]) -> None:
-            response = PlainTextResponse(text, status, headers)
-            await start({"type": "http.response.start", "status": status, "headers": response.raw_headers})
-            await send({"type": "http.response.body", "body": response.body})
+        async def send_unsaved(message: Message) -> None:
+            await (start if message["type"] == "http.response.start" else send)(message)
+
+        async def answer(error: Exception) -> bool:
+            """Returns False if the error is not the driver's."""
+            nonlocal is_replaced
+            await self._discard(state)
+            if state.data is None:
+                # An error page often shares its layout, which reads the session, with other pages.
+                request.scope["session"] = Session()
+            if (response := await error_response(apps, Request(request.scope, receive), error)) is None:
+                return False
+            is_replaced = True
+            await response(request.scope, receive, send_unsaved)
+            return True
 
         async def save_and_send(message: Message) -> None:
             nonlocal is_replaced
@@ -276,11 +292,8 @@ class SessionMiddleware:
             try:
                 has_written = await self._save(state, message["status"])
             except Exception as error:
-                await self._discard(state)
-                if (page := error_page(error)) is None:
+                if not await answer(error):
                     raise
-                is_replaced = True
-                await respond(*page)
             else:
                 await start(message, has_written)
 
@@ -289,14 +302,11 @@ class SessionMiddleware:
                 await self._holdfast.load(request)
             await self.app(request.scope, receive, save_and_send)
         except Exception as error:
-            if state.can_set_cookie:
-                await self._discard(state)
-            if state.can_set_cookie and (page := error_page(error)):
-                await respond(*page)
+            if state.can_set_cookie and await answer(error):
                 return
             if state.can_set_cookie and state.lifecycle.has_new_id:
                 # Starlette's own error response would lack the new id, which would log the visitor out.
-                await respond(500, "Internal Server Error", {})
+                await PlainTextResponse("Internal Server Error", 500)(request.scope, receive, send_unsaved)
             raise
 
     async def _run_websocket(self, request: HTTPConnection, receive: Receive, send: Send) -> None:
@@ -355,19 +365,25 @@ class SessionMiddleware:
             cookies.delete_cookie(self._cookie, **attributes)
         elif lifecycle.id is not None and (lifecycle.has_new_id or (resends and max_age)):
             cookies.set_cookie(self._cookie, lifecycle.id, max_age=max_age, **attributes)
+        lines = cookies.headers.getlist("set-cookie")
+        deletions = Response()
         if lifecycle.deletes_remember_cookies:
             for name in lifecycle.options.remember_cookies:
                 if name in request.cookies:
-                    cookies.delete_cookie(name, **attributes)
+                    deletions.delete_cookie(name, **attributes)
+        lines += deletions.headers.getlist("set-cookie")
+        if self._partitioned:
+            # `set_cookie` has this attribute only from Python 3.14 on. The app's own cookies may lack it.
+            lines = [f"{line}; Partitioned" for line in lines] + deletions.headers.getlist("set-cookie")
         # The app may reuse its list of headers for other visitors.
         message["headers"] = [
             (name, value) for name, value in message.get("headers", ())
             if name.lower() != b"set-cookie" or not lifecycle.withholds_cookie(value.decode("latin-1"))]
         headers = MutableHeaders(scope=message)
         headers.add_vary_header("Cookie")
-        for cookie in cookies.headers.getlist("set-cookie"):
-            headers.append("set-cookie", cookie)
-        if "set-cookie" in cookies.headers:
+        for line in lines:
+            headers.append("set-cookie", line)
+        if lines:
             make_private(headers)
 
 

@@ -11,7 +11,7 @@ from flask.sessions import SessionInterface, SessionMixin
 
 from . import flask_guest_cookie, flask_login_support
 from .data import custom_lifetime
-from .errors import error_page, is_outage
+from .errors import ErrorPage, error_page, is_outage
 from .flask_state import Session, context_id, cookie_lifetime, find_state
 from .headers import is_https, make_private
 
@@ -113,6 +113,9 @@ class SavingInterface(SessionInterface):
             for cookie in lifecycle.options.remember_cookies:
                 if cookie in flask.request.cookies:
                     response.delete_cookie(cookie, **attributes)
+                    if attributes.get("partitioned"):
+                        # The app's own cookie may lack that attribute.
+                        response.delete_cookie(cookie, **{**attributes, "partitioned": False})
 
 
 def finish_request(_: BaseException | None) -> None:
@@ -123,11 +126,10 @@ def finish_request(_: BaseException | None) -> None:
 
 
 def handle_error(error: Exception) -> flask.Response:
-    response = flask.Response()
-    if not _replace(response, error):
+    if (page := error_page(error)) is None:
         raise error
     flask.request.environ[_ERROR_PAGE_KEY] = True
-    return response
+    return _response_for(page)
 
 
 def _has_safe_cookie(app: flask.Flask) -> bool:
@@ -135,16 +137,37 @@ def _has_safe_cookie(app: flask.Flask) -> bool:
     return app.config.get("HOLDFAST_SAFE_COOKIE") in (None, True)
 
 
+def _response_for(page: ErrorPage) -> flask.Response:
+    return flask.Response(page.text, page.status, page.headers, "text/plain")
+
+
+def _handled(error: Exception) -> flask.Response | None:
+    """Flask does not call the app's handlers for an error in `save_session`. Status 500 counts as no answer."""
+    if not flask.has_request_context():
+        return None
+    try:
+        response = flask.make_response(flask.current_app.handle_user_exception(error))
+    except Exception as failure:
+        if error_page(failure) is None:
+            raise
+        return None
+    return None if response.status_code == 500 else response
+
+
 def _replace(response: flask.Response, error: Exception) -> bool:
-    """Turns the response into the error's default page. Returns False if the error has none."""
+    """Turns the response into the app's answer to the error, or else the driver's. Returns False for other errors."""
     if (page := error_page(error)) is None:
         return False
+    answer = _handled(error) or _response_for(page)
     if close := getattr(response.response, "close", None):
         close()
     for header in ("Content-Disposition", "Content-Encoding", "Content-Range", "ETag", "Last-Modified", "Location"):
         response.headers.pop(header, None)
-    response.status_code, response.mimetype, response.direct_passthrough = page.status, "text/plain", False
-    response.set_data(page.text)
-    response.headers.update(page.headers)
+    response.status_code, response.direct_passthrough, answer.direct_passthrough = answer.status_code, False, False
+    response.set_data(answer.get_data())
+    answer.close()
+    cookies = response.headers.getlist("Set-Cookie") + answer.headers.getlist("Set-Cookie")
+    response.headers.update(answer.headers)
+    response.headers.setlist("Set-Cookie", cookies)
     make_private(response.headers)
     return True

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
 from starlette.routing import Match
 from starlette.types import Scope
@@ -12,24 +11,34 @@ from starlette.types import Scope
 _WRAPPERS_MAX = 32
 
 
-def find_route(app: object, scope: Scope) -> tuple[object, str | None]:
-    """Returns the endpoint and the pattern of its path, or None for both if no route matches."""
-    for route in _routes_of(app):
+class Target(NamedTuple):
+    # The endpoint and the pattern of its path are None if no route matches.
+    endpoint: object = None
+    pattern: str | None = None
+    # The apps that route the request, outermost first.
+    apps: tuple[object, ...] = ()
+
+
+def find_route(app: object, scope: Scope) -> Target:
+    if (router := _unwrap(app)) is None:
+        return Target()
+    # Newer versions of FastAPI keep an included router as one route.
+    flatten = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", iter)
+    for route in flatten(router.routes):
         match, child = route.matches(dict(scope))
         if match is Match.FULL:
             # A mount's endpoint is another app.
-            endpoint, pattern = find_route(child.get("endpoint"), {**scope, **child})
-            own = getattr(route, "path", "")
-            return (endpoint, own + pattern) if pattern else (child.get("endpoint"), own or None)
-    return None, None
+            inner = find_route(child.get("endpoint"), {**scope, **child})
+            own, apps = getattr(route, "path", ""), (router, *inner.apps)
+            if inner.pattern:
+                return Target(inner.endpoint, own + inner.pattern, apps)
+            return Target(child.get("endpoint"), own or None, apps)
+    return Target(apps=(router,))
 
 
-def _routes_of(app: object) -> Iterable[Any]:
+def _unwrap(app: object) -> Any:
     for _ in range(_WRAPPERS_MAX):
-        if routes := getattr(app, "routes", None):
-            # Newer versions of FastAPI keep an included router as one route.
-            flatten = getattr(sys.modules.get("fastapi.routing"), "iter_route_contexts", None)
-            yield from flatten(routes) if flatten else routes
-            return
-        if (app := getattr(app, "app", None)) is None:
-            return
+        if app is None or getattr(app, "routes", None):
+            return app
+        app = getattr(app, "app", None)
+    return None
