@@ -81,7 +81,10 @@ export interface Options {
   /** The values of `userKey` or `userFrom` that mark a guest. The default is `[0]`. */
   guestIDs?: Array<string | number>;
   /** The cookies to delete at logout: names, or a name with the options for `res.clearCookie`. */
-  rememberCookies?: Array<string | { name: string; path?: string; domain?: string; secure?: boolean }>;
+  rememberCookies?: Array<string | {
+    name: string; path?: string; domain?: string; secure?: boolean; sameSite?: 'lax' | 'strict' | 'none';
+    partitioned?: boolean;
+  }>;
   /** Invalidates a user's remember-me tokens. It runs before a helper revokes that user's sessions. */
   onRevoke?: (user: string) => unknown;
   /** Adopts connect-redis sessions. `database` applies to `url`; a `client` keeps its own. */

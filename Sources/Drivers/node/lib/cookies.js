@@ -63,6 +63,25 @@ function guardCookie(visit) {
 }
 
 /**
+ * Plain `session()` does not tell a store the cookie's name, so this finds the cookie by its signed id. A browser
+ * ignores a deletion that lacks `Partitioned` or the `Secure` that goes with it, which `res.clearCookie()` can omit.
+ * @type {(visit: Visit, snapshot: import('./snapshot').Snapshot) => void}
+ */
+function deleteCookie(visit, { id, data }) {
+  const { request, response } = visit;
+  const { path = '/', domain, secure, sameSite, partitioned } = data.cookie ?? {};
+  const attributes = [`Path=${path}`, domain && `Domain=${domain}`, `Expires=${new Date(0).toUTCString()}`,
+    sameSite && `SameSite=${sameSite === true ? 'Strict' : sameSite}`, secure && 'Secure',
+    partitioned && 'Partitioned'];
+  for (const cookie of request.headers?.cookie?.split(';') ?? []) {
+    const [, name, value] = /^\s*([\w.-]+)=(.*)/.exec(cookie) ?? [];
+    if (!value?.startsWith(encodeURIComponent(`s:${id}.`))) continue;
+    const line = withDefaults([`${name}=`, ...attributes.filter(Boolean)].join('; '), visit);
+    response.setHeader('Set-Cookie', [response.getHeader('Set-Cookie') ?? [], line].flat());
+  }
+}
+
+/**
  * Keeps the response out of shared caches, which would pass its cookies on to other visitors. `guardCookie` applies
  * that to later headers too.
  * @param {Visit} visit
@@ -76,4 +95,4 @@ function makePrivate(visit) {
   response.setHeader('Cache-Control', privateVersion(response.getHeader('Cache-Control')));
 }
 
-module.exports = { guardCookie, makePrivate };
+module.exports = { deleteCookie, guardCookie, makePrivate };

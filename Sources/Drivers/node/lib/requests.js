@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { guardCookie, makePrivate } = require('./cookies');
+const { deleteCookie, guardCookie, makePrivate } = require('./cookies');
 const { dataKeys } = require('./data');
 const { holdOutput } = require('./output');
 const { Snapshot } = require('./snapshot');
@@ -170,7 +170,7 @@ class Requests {
     }
     // A browser that kept the id which this request has superseded could store nothing for ten seconds.
     if (superseded && !request.session) {
-      visit.deleteCookie(superseded);
+      deleteCookie(visit, superseded);
       makePrivate(visit);
     }
     if (!snapshot || !request.session) return;

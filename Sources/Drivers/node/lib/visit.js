@@ -92,19 +92,6 @@ class Visit {
   }
 
   /**
-   * Plain `session()` does not tell a store the cookie's name, so this finds the cookie by its signed id.
-   * @param {import('./snapshot').Snapshot} snapshot
-   */
-  deleteCookie({ id, data }) {
-    const attributes = { ...data.cookie };
-    delete attributes.expires;
-    for (const cookie of this.request.headers?.cookie?.split(';') ?? []) {
-      const [, name, value] = /^\s*([\w.-]+)=(.*)/.exec(cookie) ?? [];
-      if (value?.startsWith(encodeURIComponent(`s:${id}.`))) this.response.clearCookie?.(name, attributes);
-    }
-  }
-
-  /**
    * Runs the request's writes in order, because an app need not wait for one save before it starts another.
    * @template T
    * @param {() => Promise<T>} work

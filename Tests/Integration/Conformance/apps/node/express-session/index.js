@@ -35,8 +35,8 @@ class Cookie {
   }
 
   toJSON() {
-    const { originalMaxAge, expires, secure, httpOnly, domain, path, sameSite } = this;
-    return { originalMaxAge, expires, secure, httpOnly, domain, path, sameSite };
+    const { originalMaxAge, expires, secure, httpOnly, domain, path, sameSite, partitioned } = this;
+    return { originalMaxAge, expires, secure, httpOnly, domain, path, sameSite, partitioned };
   }
 }
 
@@ -140,9 +140,9 @@ function idInCookie(request, secret) {
   return value === sign(id, secret) ? id : undefined;
 }
 
-function cookieHeader(value, { path, expires, httpOnly, sameSite }) {
+function cookieHeader(value, { path, expires, httpOnly, sameSite, partitioned }) {
   return [`${COOKIE_NAME}=${encodeURIComponent(value)}`, `Path=${path}`, expires && `Expires=${expires.toUTCString()}`,
-    httpOnly && 'HttpOnly', sameSite && `SameSite=${sameSite}`].filter(Boolean).join('; ');
+    httpOnly && 'HttpOnly', partitioned && 'Partitioned', sameSite && `SameSite=${sameSite}`].filter(Boolean).join('; ');
 }
 
 function session({ store, secret, cookie, resave, saveUninitialized, rolling, unset }) {
