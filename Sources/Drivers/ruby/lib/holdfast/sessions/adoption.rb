@@ -22,8 +22,7 @@ module Holdfast
       def initialize(client, id, data, user = nil)
         @client = client
         @id = id
-        @data = JSON.parse(Payload.generate(data)).compact.except(*Payload::OWN_KEYS)
-        IndifferentHash.warn_about_keys(data, client.settings) if data.is_a?(Hash)
+        @data = KeyTypes.encode(data, client.settings).compact.except(*Payload::OWN_KEYS)
         @user, *@other_users = [*user, *client.settings.users_in(@data)].uniq
       end
 

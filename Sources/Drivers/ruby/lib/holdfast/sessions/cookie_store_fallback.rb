@@ -21,24 +21,20 @@ module Holdfast
         settings = request.get_header(Visit::KEY).settings
         # The request's own jar would send the old cookie again if it has a rotated secret.
         jar = ActionDispatch::Cookies::CookieJar.build(request, @key => cookie).signed_or_encrypted
-        data = Adoption.converting(settings) { as_json(jar[@key], settings) } or return
-        former_id = data.delete('session_id') or return
+        original, data = Adoption.converting(settings) { with_json(jar[@key]) }
+        former_id = data&.delete('session_id') or return
         # Hosts with an earlier release must arrive at the same id, and they treat 0 as a user.
         users = settings.users_in(data, guests: []).sort
         logins = settings.users_in(data).sort.map do |user|
           digest(request, 'login', user, (former_id unless @once_per_user))
         end
-        { data: { FORMER_ID_KEY => former_id }.merge(data), id: id_for(request, former_id, users, data), logins: }
+        { data: { FORMER_ID_KEY => former_id }.merge(original.transform_keys(&:to_s).except('session_id')),
+          id: id_for(request, former_id, users, data), logins: }
       end
 
       private
 
-      def as_json(data, settings)
-        return unless data.is_a?(Hash)
-
-        IndifferentHash.warn_about_keys(data, settings)
-        JSON.parse(Payload.generate(data))
-      end
+      def with_json(data) = ([data, Payload.convert(data)] if data.is_a?(Hash))
 
       # Rails encrypts the cookie again for every response. All of those copies must lead to one session, or an earlier
       # copy would undo a logout. The logins are included, with Devise's password salt, so that a copy from before a

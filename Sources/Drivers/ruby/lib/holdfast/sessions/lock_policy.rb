@@ -37,10 +37,10 @@ module Holdfast
       end
 
       # The options with which a save fails rather than overwrite another change. Empty if the last write wins.
-      def check
+      def check(unchecked_keys)
         return {} unless @checks
 
-        keys = JSON.generate([*Payload::OWN_KEYS, 'flash', *@settings[:last_write_wins], *@own_keys])
+        keys = JSON.generate([*Payload::OWN_KEYS, 'flash', *@settings[:last_write_wins], *@own_keys, *unchecked_keys])
         # A path could hold a secret.
         advice = "Route: #{pattern || @request.request_method}. Lock the route, or list the key in last_write_wins."
         { check: true, lastwins: keys, wait: @client.wait_option(@wait), route: @route, advice: }

@@ -17,7 +17,7 @@ module Holdfast
       # Returns the session's data, or nil.
       def data(id)
         _, data = find(id)
-        IndifferentHash.for_app(data, @client.settings) if data
+        KeyTypes.decode(data, @client.settings) if data
       end
 
       # Replaces a live session's data, and returns whether it did. A login or a logout needs a new id, which only the
@@ -26,7 +26,7 @@ module Holdfast
         stored, data = find(id)
         return false unless data
 
-        changed = JSON.parse(Payload.generate(new_data.to_hash)).compact.merge(data.slice(*Payload::OWN_KEYS))
+        changed = KeyTypes.encode(new_data.to_hash, @client.settings).compact.merge(data.slice(*Payload::OWN_KEYS))
         before, after = [data, changed].map { |version| users(version, stored) }
         @client.destroy(id) if (before - after).any?
         return false unless before.sort == after.sort

@@ -164,7 +164,7 @@ module Holdfast
       def refuse_overlap(mine, theirs, options)
         keys = [mine, theirs].map { Payload.changed_keys(_1, options[:merge]) }.reduce(:&)
         key = (keys - JSON.parse(options[:lastwins])).find do |name|
-          own, other = [mine, theirs].map { JSON.parse(_1)[name] }
+          own, other = [mine, theirs].map { Payload.read(_1)[name] }
           own != other || [Numeric, Enumerable].any? { own.is_a?(_1) }
         end
         refuse("LOCKBUSY another request has also changed the key #{key.to_json}; nothing was written") if key

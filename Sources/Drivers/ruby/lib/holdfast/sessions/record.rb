@@ -84,7 +84,7 @@ module Holdfast
       # Releases the lock if it succeeds. The version stays, because Holdfast may have merged changes that this request
       # has not seen.
       def write(text)
-        return @state = :gone unless set(text, version: @version, merge: @text, **check)
+        return @state = :gone unless set(text, version: @version, merge: @text, **check(text))
 
         outer_records.each { |other| other.exempt(Payload.changed_keys(text, @text)) }
         saved(text, @version)
@@ -135,10 +135,14 @@ module Holdfast
 
       private
 
-      def check = @policy&.check || {}
+      # A companion changes with its value, so checking the value is enough.
+      def check(text) = @policy&.check((JSON.parse(text).keys | data.keys).select { KeyTypes.companion?(_1) }) || {}
 
       # Raises if writing the text would lose another request's change, or if another request has replaced the id.
-      def try_out(text) = check.empty? || @client.set(id, text, version: @version, merge: @text, **check, dryrun: true)
+      def try_out(text)
+        options = check(text)
+        options.empty? || @client.set(id, text, version: @version, merge: @text, **options, dryrun: true)
+      end
 
       # A login stores its changes in a new session, but those of a rotation are lost.
       def not_moved(text, user)
@@ -167,7 +171,7 @@ module Holdfast
         @user = stored.user
         @ttl = stored.ttl
         @state = :stored
-        remember(JSON.generate(data.compact))
+        remember(JSON.generate(KeyTypes.prune(data.compact)))
       end
 
       # After a merge the version stays outdated, so that a later write is merged too.

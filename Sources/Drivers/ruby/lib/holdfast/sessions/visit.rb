@@ -51,6 +51,10 @@ module Holdfast
         save if @record&.stored?
         note_response
         @record&.unlock
+      rescue UnavailableError
+        # Otherwise the final save would fail too, and replace the response of the app's own handler.
+        discard_changes
+        raise
       end
 
       def finished? = @is_finished == true
@@ -79,7 +83,7 @@ module Holdfast
       # Reads the session once, and returns its data.
       def load(cookie_id)
         @loading.synchronize { noting_errors { read(cookie_id) } unless @record }
-        IndifferentHash.for_app(JSON.parse(@record.text), settings)
+        KeyTypes.decode(JSON.parse(@record.text), settings)
       end
 
       # The users who are logged in, starting with the session's own.
@@ -252,11 +256,11 @@ module Holdfast
       def encode(data, linked_users)
         ids = @linked.ids.slice(*linked_users)
         own = { Payload::LIFETIME_KEY => own_lifetime, Payload::LOGINS_KEY => (ids unless ids.empty?) }
-        Payload.generate(data.merge(own.compact)).tap { IndifferentHash.warn_about_keys(data, settings) }
+        JSON.generate(KeyTypes.encode(data.merge(own.compact), settings))
       end
 
       # The lambda in user_from always sees the data as it is stored, with string keys.
-      def as_stored(data) = JSON.parse(Payload.generate(data))
+      def as_stored(data) = Payload.convert(data)
 
       def users_in(data) = settings.users_in(as_stored(data))
 
@@ -286,7 +290,7 @@ module Holdfast
           raise SessionLimitError, 'SESSIONLIMIT the user has reached the session limit'
         end
       rescue Error
-        undo_login
+        discard_changes
         raise
       end
 
@@ -328,7 +332,7 @@ module Holdfast
       rescue Error => e
         # The logout of one scope must also hold under the id that another request has given the session.
         @linked.not_stored(linked_users) if e.is_a?(SessionBusyError) && @record.gone?
-        undo_login if user || @pending_links.any?
+        discard_changes if user || @pending_links.any?
         raise
       end
 
@@ -406,8 +410,8 @@ module Holdfast
       # Another user's identity must not stay in a session that this user's revocations cover.
       def text_to_keep(user) = (@record.user || user_in(@record.data) || user) == user ? @record.text : '{}'
 
-      # Without this, a later save could store the user's identity under the old id.
-      def undo_login
+      # After a failed login, a later save could otherwise store the user's identity under the old id.
+      def discard_changes
         current_data.each_key { |key| session.delete(key) }
         session.update(load(@cookie_id).except(*@pending_logouts))
         @settled = nil

@@ -6,7 +6,7 @@ if ENV.key?('APP_COOKIE_STORE')
 else
   Rails.application.config.session_store(
     :holdfast,
-    url: ENV.fetch('APP_URL'), session_namespace: 'shop', indifferent_keys: true,
+    url: ENV.fetch('APP_URL'), session_namespace: 'shop',
     key: '_app_session',
     fallback: Holdfast::Sessions::CookieStoreFallback.new('_app_session'), since: Date.today
   )

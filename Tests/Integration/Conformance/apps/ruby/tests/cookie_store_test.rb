@@ -67,6 +67,11 @@ class CookieStoreFallbackTest < Minitest::Test
     assert_includes log.string, 'cannot decode a session of the previous store'
   end
 
+  def test_a_marshaled_cookie_keeps_the_types_of_its_keys
+    nonce = { id: { 7 => 1 } }
+    assert_equal nonce, old_visitor(unique, {}, nonce:, serializer: :marshal).data['nonce']
+  end
+
   def test_a_logout_leaves_the_other_devices_logged_in
     old_visitor(unique, { user: user = unique }).visit(&:clear)
     assert_equal [user, nil], users(old_visitor(unique, { user: }))

@@ -69,6 +69,19 @@ class RackDefaultsTest < Minitest::Test
     end
   end
 
+  def test_an_app_that_handles_a_failed_early_save_keeps_its_response_and_its_later_changes
+    ['LOCKBUSY x', 'NOMASTER x'].each do |reply|
+      browser = logged_in(user = unique)
+      result = browser.visit('test.status' => 429) do |session, env|
+        session['lost'] = 1
+        failing('SESSION.SET', reply) { HoldfastSession.release(env) }
+      rescue Holdfast::Sessions::UnavailableError
+        session['notice'] = 2
+      end
+      assert_equal [429, [nil, 2], user], [result.status, browser.data.values_at('lost', 'notice'), browser.user]
+    end
+  end
+
   def cookie_attributes(headers = {}, **options)
     cookie = visitor(**options).visit(headers) { |session| session['a'] = 1 }.cookies.first
     cookie.downcase.split('; ').grep(/\A(httponly|samesite|secure)/).sort
@@ -81,6 +94,19 @@ class RackDefaultsTest < Minitest::Test
       assert_equal %w[httponly samesite=strict secure], cookie_attributes(https, same_site: :strict)
       assert_empty cookie_attributes(https, secure: false, httponly: false, same_site: false)
     end
+  end
+
+  def test_every_cookie_is_partitioned_if_the_app_has_chosen_that
+    skip 'Rack 3.1 added this attribute' if Gem::Version.new(Rack.release) < Gem::Version.new('3.1')
+    options = { partitioned: true, secure: true }
+    browser = visitor(**options, remember_cookies: [{ name: 'remember', **options }])
+    headers = { 'HTTPS' => 'on' }
+    login = ->(_, env) { env['warden'].set_user(unique) }
+    failure = ->(_, env) { login.call(nil, env) && HoldfastSession.devices('x', current: env) }
+    cookies = browser.visit(headers, &login).cookies
+    cookies += failing('SESSION.LIST') { browser.visit(headers, &failure) }.cookies
+    cookies += browser.visit({ **headers, 'HTTP_COOKIE' => "sid=#{browser.id}; remember=1" }, &:clear).cookies
+    assert_equal(%w[sid sid remember], cookies.map { _1[/\A(\w+)=.*; partitioned/i, 1] })
   end
 
   def test_a_response_with_a_cookie_is_not_cacheable
@@ -198,6 +224,38 @@ end
 # The same with Rails' session object and cookie jar.
 class RailsDefaultsTest < RackDefaultsTest
   def store_class = HoldfastRailsSession
+
+  # Has the handler that an app would write for a busy session.
+  class CartsController < ActionController::Base
+    rescue_from(Holdfast::Sessions::SessionBusyError) { head :too_many_requests }
+
+    def update
+      session[:n] = session[:n].to_i + 1
+      request.env['test.page']&.call
+      HoldfastSession.release(request.env)
+      head :ok
+    end
+  end
+
+  def carts(**options)
+    options = { url: ENV.fetch('APP_URL'), key: 'sid', session_namespace: '-', logger: Logger.new(log), **options }
+    Visitor.new(ActionDispatch::Cookies.new(store_class.new(CartsController.action(:update), options))).tap(&:visit)
+  end
+
+  def test_rescue_from_handles_a_held_lock
+    [nil, DAY].each do |expire_after|
+      browser = carts(lock: true, lock_wait: 0, expire_after:)
+      other = nil
+      result = browser.visit { other = Thread.new { browser.copy.visit }.value }
+      assert_equal [200, 429], [result.status, other.status]
+    end
+  end
+
+  def test_rescue_from_handles_a_conflict_at_an_early_save
+    browser = carts(lock_wait: 0)
+    result = browser.visit { Thread.new { browser.copy.visit }.join }
+    assert_equal [429, 2], [result.status, browser.copy(app).data['n']]
+  end
 
   def test_the_apps_same_site_protection_applies
     assert_includes cookie_attributes({ 'action_dispatch.cookies_same_site_protection' => proc { :strict } }),

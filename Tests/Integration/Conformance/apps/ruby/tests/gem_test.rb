@@ -102,6 +102,9 @@ class GemTest < Minitest::Test
   # Increments a counter in another process, and returns the session's id.
   def count_with(driver, id)
     output, status = Open3.capture2('ruby', '-rrack', '-rrack/mock', '-r', driver, '-e', <<~RUBY, id.to_s)
+      # The released driver reads only RESP2, which is not the default of redis-rb 6.
+      resp2 = Module.new { def initialize(options) = super({ **options, protocol: 2 }) }
+      Redis.prepend(resp2) if Redis::VERSION.to_i > 5
       page = ->(env) { [200, {}, [(env['rack.session']['n'] = env['rack.session']['n'].to_i + 1) && env['rack.session'].id.to_s]] }
       app = HoldfastSession.new(page, socket: ENV['APP_URL'], key: 'sid', session_namespace: '-', user_key: false)
       print Rack::MockRequest.new(app).get('/', 'HTTP_COOKIE' => "sid=\#{ARGV[0]}").body

@@ -12,7 +12,7 @@ class Operations
   WITH_VALUE = %i[[]= store fetch].freeze
   WITH_HASH = %i[update merge! replace].freeze
   # The methods that the operations below call.
-  INDIRECT = %i[dig id id= options inspect exists? loaded?].freeze
+  INDIRECT = %i[dig id id= options inspect exists? loaded? enabled? id_was].freeze
 
   COMPOUND = %i[dig mutate copy enumerate identify login login logout logout_all users renew expire drop flash
                 find_other write_other delete_other].freeze
@@ -77,7 +77,8 @@ class Operations
   def identify
     session[@key] = @value
     session.public_send(:id=, session.id) if session.respond_to?(:id=)
-    [session['session_id'] == session.id&.public_id, session.id&.private_id&.size, session.loaded?]
+    [session['session_id'] == session.id&.public_id, session.id&.private_id&.size, session.loaded?,
+     session.try(:enabled?)]
   end
 
   def login = warden.set_user("differential-#{@key}", scope: @scope)
@@ -131,7 +132,9 @@ class Operations
 
   def store_symbols = (session[@key] = { items: [:book], 42 => Time.utc(2020) })
 
-  def state = [session.inspect.class, session.exists?.present?, session.id.nil?, session.delete(@key)]
+  def state
+    [session.inspect.class, session.exists?.present?, session.id.nil?, session.delete(@key), session.try(:id_was).class]
+  end
 
   def defer = (session.options[:defer] = true)
 

@@ -59,14 +59,6 @@ class OptionsTest < Minitest::Test
     assert_equal [0, 0, 1, 1], counts
   end
 
-  def test_converted_keys_are_logged_once_unless_the_app_has_decided
-    counts = [true, false, nil, nil].map do |indifferent_keys|
-      visitor(indifferent_keys:).visit { |session| session[:cart] = [{ sku: 1 }] }
-      log.string.scan('symbol').size
-    end
-    assert_equal [0, 0, 1, 1], counts
-  end
-
   def test_an_older_daemon_fails_requests_and_subscriptions_without_the_session_id
     browser = Visitor.new(app(session_namespace: 'shop'), unique)
     intercepting(->(command, _) { raise Redis::CommandError, "ERR unknown command #{command}" }) do

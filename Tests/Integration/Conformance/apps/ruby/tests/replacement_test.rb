@@ -2,6 +2,7 @@
 # frozen_string_literal: true
 
 require_relative 'support'
+require 'rack/session/pool'
 
 # Code that works with a stock store: replaced sessions, sub-requests, guest markers and nested keys.
 class RackReplacementTest < Minitest::Test
@@ -200,7 +201,8 @@ class RackReplacementTest < Minitest::Test
       assert_equal [:sku], cart.deep_symbolize_keys[:items][0].keys
       cart[42] += 1
     end
-    assert_equal({ 'cart' => { 'items' => [{ 'sku' => 'a' }], '42' => 3 } }, browser.copy(app).data)
+    stored = browser.copy(app(indifferent_keys: false)).data
+    assert_equal({ 'cart' => { 'items' => [{ 'sku' => 'a' }], '42' => 3 } }, stored)
   end
 end
 
