@@ -22,17 +22,27 @@ final class PhpSerializer
     public static function decode(string $data, bool $allowsClasses): ?array
     {
         $array = ini_get('session.serialize_handler') === 'php_serialize' && $data !== '' ? $data : self::wrap($data);
-        return $array === null ? null : self::unserializeArray($array, $allowsClasses);
+        $values = $array === null ? null : self::unserializeArray($array, $allowsClasses);
+        if ($values === null && !$allowsClasses && preg_match('/;C:\d+:"/', $array ?? '')) {
+            // Back references count the values inside a `Serializable` object, which only its class can read.
+            $offset = 0;
+            return self::unserializeArray(self::copyValue($array, $offset, null) ?? '', false);
+        }
+        return $values;
     }
 
     /** @return ?array<mixed> Null unless the data is a serialized array. */
     public static function unserializeArray(string $data, bool $allowsClasses): ?array
     {
+        // The @ operator would still call the app's error handler.
+        set_error_handler(static fn (): bool => true);
         try {
-            $values = @unserialize($data, ['allowed_classes' => $allowsClasses]);
+            $values = unserialize($data, ['allowed_classes' => $allowsClasses]);
         } catch (\Throwable) {
             // An object no longer fits its class.
             return null;
+        } finally {
+            restore_error_handler();
         }
         return is_array($values) ? $values : null;
     }
@@ -76,8 +86,12 @@ final class PhpSerializer
         return "a:$count:{" . $members . '}';
     }
 
-    /** Returns the serialized value at the offset, with its back references shifted, and advances the offset. */
-    private static function copyValue(string $data, int &$offset, int $shift): ?string
+    /**
+     * Returns the serialized value at the offset, and advances the offset.
+     *
+     * @param ?int $shift Is added to back references. With null, each becomes an array that holds its number.
+     */
+    private static function copyValue(string $data, int &$offset, ?int $shift): ?string
     {
         [$copy, $depth] = ['', 0];
         do {
@@ -95,9 +109,11 @@ final class PhpSerializer
                 $offset += strlen($header[0]) + ($type === 'C' ? (int) $header[1] + 1 : 0);
             }
             $depth += ['a' => 1, 'O' => 1, '}' => -1][$type] ?? 0;
-            $copy .= $type === 'r' || $type === 'R'
-                ? "$type:" . ((int) $token[2] + $shift) . ';'
-                : substr($data, $start, $offset - $start);
+            $copy .= match (true) {
+                $type !== 'r' && $type !== 'R' => substr($data, $start, $offset - $start),
+                $shift === null => serialize([$token[2]]),
+                default => "$type:" . ((int) $token[2] + $shift) . ';',
+            };
         } while ($depth > 0);
         return $copy;
     }

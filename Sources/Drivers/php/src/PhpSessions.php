@@ -21,7 +21,7 @@ final class PhpSessions extends Sessions
     private Handler $handler;
 
     /**
-     * Installs the session handler without starting a session. Most apps call `start()` instead.
+     * Installs the session handler without starting a session. Most apps call `start()` or `register()` instead.
      *
      * @param array<string, mixed> $settings See README.md.
      * @throws InvalidArgumentException if a setting is invalid.
@@ -39,7 +39,7 @@ final class PhpSessions extends Sessions
         $this->handler = new Handler($this->backend, $parsed, $parsed->requireUserKey());
         ini_set('session.use_strict_mode', '1');
         $parsed->cookieDefaults && Cookie::applyDefaults();
-        ResponseGuard::protectEnd($parsed);
+        ResponseGuard::protectEnd($parsed, $this->handler);
         // PHP's own shutdown function would save the session before the destructors have run.
         session_set_save_handler($this->handler, false);
     }
@@ -59,6 +59,19 @@ final class PhpSessions extends Sessions
         IgnoredOptions::ofStockStore($sessions->settings, ['save_path' => isset($options['save_path'])]);
         session_start($options);
         return $sessions;
+    }
+
+    /**
+     * For the `auto_prepend_file` of an app that calls `session_start()` itself. Unlike with `start()`, a failure of
+     * the session decides the status even if the app catches the exception.
+     *
+     * @param array<string, mixed> $settings See README.md.
+     */
+    public static function register(#[\SensitiveParameter] array $settings = []): self
+    {
+        ResponseGuard::install(new Settings($settings));
+        ResponseGuard::overrideApp();
+        return new self($settings);
     }
 
     /**

@@ -110,6 +110,11 @@ final class Session
         return $this->failure !== null;
     }
 
+    public function failure(): ?HoldfastException
+    {
+        return $this->failure;
+    }
+
     /** The session's own user or, without one, the user of a linked login. */
     public function anyUser(): ?string
     {

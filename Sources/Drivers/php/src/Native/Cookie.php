@@ -33,14 +33,6 @@ final class Cookie
         }
     }
 
-    /** The app may set `Cache-Control` until its first output. PHP keeps only the last such callback. */
-    public static function keepPrivateWhenSent(): void
-    {
-        // The autoloader may be gone when the callback runs.
-        class_exists(SharedCaches::class);
-        headers_sent() || header_register_callback([self::class, 'keepPrivate']);
-    }
-
     /** Whether the response sets the session cookie to this id. */
     public static function carries(string $id): bool
     {

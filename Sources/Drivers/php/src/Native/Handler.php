@@ -8,6 +8,7 @@ namespace Holdfast\Native;
 
 use Holdfast\Backend\Backend;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionLimitException;
 use Holdfast\Lifetime;
 use Holdfast\PhpSerializer;
 use Holdfast\Session;
@@ -48,6 +49,9 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     /** The user as of the last read or login, and the user as of now. */
     private ?string $knownUser = null;
     private ?string $owner = null;
+    /** The id for a login or logout that is not saved yet, if its cookie had to be sent first. */
+    private ?string $promisedId = null;
+    private ?SessionLimitException $rejection = null;
     private bool $isAnnouncing = false;
     private bool $hasNewLifetime = false;
 
@@ -122,6 +126,8 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         }
         try {
             $this->store($id, $data);
+        } catch (SessionLimitException $rejection) {
+            throw $this->rejection = $rejection;
         } finally {
             // PHP does not call close() after an exception.
             $this->finish();
@@ -171,6 +177,22 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         return $this->session ?? $this->begin();
     }
 
+    /** Why the current session could not be read or saved. */
+    public function failure(): ?HoldfastException
+    {
+        return $this->session?->failure() ?? $this->rejection;
+    }
+
+    /** Sets the cookie that the save will need for a changed user key, because the headers are about to be sent. */
+    public function announceUserChange(): void
+    {
+        $needsNewId = $this->userKey !== null && $this->usedId === session_id()
+            && $this->userOf($_SESSION ?? [], $this->knownUser) !== $this->knownUser;
+        if ($needsNewId) {
+            Cookie::send($this->promisedId ??= Session::generateId(), $_SESSION[Session::LIFETIME_KEY] ?? null);
+        }
+    }
+
     /** Gives the session to the user, and makes PHP adopt the new id. The next write stores `$_SESSION`. */
     public function login(int|string $user): void
     {
@@ -214,7 +236,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     private function begin(): Session
     {
         $this->session?->release();
-        $this->usedId = $this->knownUser = $this->owner = null;
+        $this->usedId = $this->knownUser = $this->owner = $this->promisedId = $this->rejection = null;
         $format = new NativeFormat($this->userKey, !PhpSerializer::isSupported(), $this->settings);
         $this->session = new Session($this->backend, $this->settings, $format, $this->visitor());
         // The app can change its lifetimes until the session starts.
@@ -252,11 +274,11 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             // Whichever key held the login is gone.
             $owner = $this->owner = null;
         }
+        if ($id === $this->usedId && ($owner !== $this->knownUser || $this->promisedId !== null)) {
+            $owner === null || $this->promisedId !== null || self::requireHeaders();
+            $this->replacement = [$id, $id = $this->promisedId ?? Session::generateId(), self::requestTime()];
+        }
         if ($owner !== $this->knownUser) {
-            if ($id === $this->usedId) {
-                $owner === null || self::requireHeaders();
-                $this->replacement = [$id, $id = Session::generateId(), self::requestTime()];
-            }
             $owner === null ? $this->endSession() : $session->login($owner, $this->movedId = $id, $data);
             $this->knownUser = $owner;
         }
@@ -291,6 +313,9 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         $id = $this->storedId = $session->id() ?? ($session->hasFailed() ? $this->storedId : null);
         if ($id !== $this->phpId) {
             Cookie::withdraw($this->phpId);
+        }
+        if ($this->promisedId !== null && $id !== $this->promisedId) {
+            Cookie::withdraw($this->promisedId);
         }
         if ($id === null && !$session->hasFailed() && $this->staleCookie === ($_COOKIE[session_name()] ?? false)) {
             // With its superseded id, the browser's next requests could store nothing.

@@ -23,10 +23,14 @@ use Throwable;
  */
 final class ResponseGuard
 {
-    /** Larger responses are sent in chunks, so that a download does not fill the memory. */
+    /** More output is sent without waiting for the save, so that a download does not fill the memory. */
     private const BUFFER_BYTES = 1 << 20;
 
     private static bool $isBuffering = false;
+    /** Output that PHP would already have sent. */
+    private static string $held = '';
+    private static ?Handler $handler = null;
+    private static bool $overridesApp = false;
 
     /** Buffers the output from now on, and handles the package's uncaught exceptions. */
     public static function install(Settings $settings): void
@@ -48,50 +52,101 @@ final class ResponseGuard
         });
     }
 
-    /** Covers an app that has no such buffer at the end, because it removed it or did not call `install()`. */
-    public static function protectEnd(Settings $settings): void
+    /** For an app that does not know the package's exceptions: a failure decides the status, even if it was caught. */
+    public static function overrideApp(): void
     {
-        self::$isBuffering || Cookie::keepPrivateWhenSent();
+        self::$overridesApp = true;
+        // flush() sends the headers without calling the buffer.
+        self::watchHeaders();
+    }
+
+    /** Covers an app that has no such buffer at the end, because it removed it or did not call `install()`. */
+    public static function protectEnd(Settings $settings, Handler $handler): void
+    {
+        self::$handler = $handler;
+        self::$isBuffering || self::watchHeaders();
         // Registering during shutdown puts this after the app's own shutdown functions.
         register_shutdown_function('register_shutdown_function', static function () use ($settings): void {
             session_status() === PHP_SESSION_ACTIVE && self::buffer($settings);
         });
     }
 
+    /** PHP keeps only the last such callback, so this replaces the app's own. */
+    private static function watchHeaders(): void
+    {
+        // The autoloader may be gone when the callback runs.
+        array_map('class_exists', [Cookie::class, SharedCaches::class]);
+        headers_sent() || header_register_callback(static fn () => self::finishHeaders());
+    }
+
+    private static function finishHeaders(): void
+    {
+        if (($failure = self::overridingFailure()) !== null) {
+            self::setStatus($failure);
+        } elseif (session_status() === PHP_SESSION_ACTIVE) {
+            self::$handler?->announceUserChange();
+        }
+        Cookie::keepPrivate();
+    }
+
+    private static function overridingFailure(): ?Throwable
+    {
+        return self::$overridesApp ? self::$handler?->failure() : null;
+    }
+
+    /** Takes the place of a plain buffer, such as PHP's `output_buffering`, so that `ob_flush()` goes as far as before. */
     private static function buffer(Settings $settings): void
     {
+        if (self::$isBuffering) {
+            return;
+        }
+        $top = ob_get_status();
+        $replaces = ($top['name'] ?? null) === 'default output handler'
+            && ($top['flags'] & PHP_OUTPUT_HANDLER_STDFLAGS) === PHP_OUTPUT_HANDLER_STDFLAGS;
+        $earlier = $replaces ? ob_get_clean() : '';
+        // An app without a buffer streams with flush() only, so the callback has to see every write.
+        $chunkBytes = $replaces ? $top['chunk_size'] : ($top === [] ? 1 : self::BUFFER_BYTES);
         $callback = static fn (string $output, int $phase): string => self::pass($output, $phase, $settings);
-        self::$isBuffering = self::$isBuffering || ob_start($callback, self::BUFFER_BYTES);
+        self::$isBuffering = ob_start($callback, $chunkBytes);
+        echo $earlier;
     }
 
     private static function pass(string $output, int $phase, Settings $settings): string
     {
+        $isWrite = !($phase & (PHP_OUTPUT_HANDLER_FLUSH | PHP_OUTPUT_HANDLER_CLEAN | PHP_OUTPUT_HANDLER_FINAL));
+        $isStreaming = headers_sent() || self::$held === '' && self::isEventStream();
+        self::$held .= $output;
+        if ($isWrite && !$isStreaming && strlen(self::$held) < self::BUFFER_BYTES) {
+            return '';
+        }
+        [$output, self::$held] = [self::$held, ''];
         if ($phase & PHP_OUTPUT_HANDLER_FINAL) {
             self::$isBuffering = false;
-            if (Caller::isEngine()) {
-                $output = self::save($settings) ?? $output;
-            } else {
-                // Only an app that removes the buffer needs this, which replaces the app's own header callback.
-                Cookie::keepPrivateWhenSent();
-            }
+            // Otherwise, the app has removed the buffer.
+            Caller::isEngine() ? $output = self::save($settings) ?? $output : self::watchHeaders();
         }
-        headers_sent() || Cookie::keepPrivate();
+        headers_sent() || $phase & PHP_OUTPUT_HANDLER_CLEAN || self::finishHeaders();
         return $output;
     }
 
-    /** Returns the body that replaces the page if the save fails. */
+    private static function isEventStream(): bool
+    {
+        return preg_grep('~^Content-Type:\s*text/event-stream~i', headers_list()) !== [];
+    }
+
+    /** Returns the body that replaces the page if the session has failed. */
     private static function save(Settings $settings): ?string
     {
         try {
             session_write_close();
-            return null;
+            $error = self::overridingFailure();
         } catch (Throwable $error) {
-            $body = headers_sent() ? null : self::prepareErrorPage($error);
-            if (!$error instanceof UnavailableException && !$error instanceof SessionLimitException) {
-                $settings->log('the session could not be saved: ' . $error->getMessage());
-            }
-            return $body;
+            // It is reported below.
         }
+        if ($error !== null && !$error instanceof UnavailableException && !$error instanceof SessionLimitException) {
+            $settings->log('the session could not be saved: ' . $error->getMessage());
+        }
+        return $error === null || headers_sent() ? null : self::prepareErrorPage($error);
     }
 
     private static function respond(Throwable $error): void
@@ -108,20 +163,26 @@ final class ResponseGuard
     /** Sets the status and the headers, and returns the body. */
     private static function prepareErrorPage(Throwable $error): string
     {
-        foreach (['Location', 'Content-Length', 'Content-Encoding', 'Content-Disposition'] as $name) {
+        foreach (['Content-Length', 'Content-Encoding', 'Content-Disposition'] as $name) {
             header_remove($name);
         }
-        [$status, $message] = match (true) {
-            $error instanceof UnavailableException => [503, $error::PUBLIC_MESSAGE],
-            $error instanceof SessionLimitException => [409, $error::PUBLIC_MESSAGE],
-            default => [500, 'Your changes could not be saved.'],
+        header('Content-Type: text/plain; charset=utf-8');
+        return (self::setStatus($error) === 500 ? 'Your changes could not be saved.' : $error::PUBLIC_MESSAGE) . "\n";
+    }
+
+    private static function setStatus(Throwable $error): int
+    {
+        $status = match (true) {
+            $error instanceof UnavailableException => 503,
+            $error instanceof SessionLimitException => 409,
+            default => 500,
         };
-        header('Content-Type: text/plain; charset=utf-8', true, $status);
-        header('Cache-Control: no-store');
+        header_remove('Location');
+        header('Cache-Control: no-store', true, $status);
         SharedCaches::excludeCurrent();
         if ($status === 503) {
             header('Retry-After: ' . UnavailableException::RETRY_AFTER_SECONDS);
         }
-        return "$message\n";
+        return $status;
     }
 }

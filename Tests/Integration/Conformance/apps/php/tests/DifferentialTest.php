@@ -16,16 +16,13 @@ define('URL', serve(__DIR__ . '/differential/index.php'));
 /** @param array<string, string> $cookies Updated as a browser would. */
 function visit(array $query, array &$cookies = []): mixed
 {
-    $body = file_get_contents(URL, false, stream_context_create(['http' => [
-        'method' => 'POST', 'content' => json_encode($query), 'ignore_errors' => true, 'timeout' => 120,
-        'header' => ['Content-Type: text/plain', 'Cookie: ' . implode('; ', $cookies)],
-    ]]));
-    foreach ($http_response_header as $header) {
+    [$lines, $body] = post(URL, json_encode($query), 'Cookie: ' . implode('; ', $cookies));
+    foreach ($lines as $header) {
         if (preg_match('/^Set-Cookie: ((\w+)=[^;]*)/i', $header, $cookie)) {
             $cookies = array_filter([$cookie[2] => str_contains($header, 'Max-Age=0') ? null : $cookie[1]] + $cookies);
         }
     }
-    return json_decode($body, true) ?? [['result' => $http_response_header[0], 'differences' => []]];
+    return json_decode($body, true) ?? [['result' => $lines[0], 'differences' => []]];
 }
 
 /** @return list<list<array{string, int, int}>> Requests that together run each operation twice. */

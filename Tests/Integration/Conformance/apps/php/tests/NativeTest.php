@@ -11,24 +11,19 @@ define('URL', serve(__DIR__ . '/page.php'));
 /** Runs code in a page. Returns its status, its body, its last session cookie or null, and all its cookie headers. */
 function page(?string $id, string $code, bool $isUnbuffered = false): object
 {
-    $body = file_get_contents(URL . ($isUnbuffered ? '/?unbuffered' : '/'), false, stream_context_create(['http' => [
-        'method' => 'POST', 'content' => $code, 'ignore_errors' => true,
-        'header' => ['Content-Type: text/plain', ...($id === null ? [] : ["Cookie: PHPSESSID=$id"])],
-    ]]));
-    $cookies = implode("\n", preg_grep('/^Set-Cookie:/', $http_response_header));
+    $headers = $id === null ? [] : ["Cookie: PHPSESSID=$id"];
+    [$lines, $body] = post(URL . ($isUnbuffered ? '/?unbuffered' : '/'), $code, ...$headers);
+    $cookies = implode("\n", preg_grep('/^Set-Cookie:/', $lines));
     preg_match_all('/PHPSESSID=(\w+)/', $cookies, $ids);
-    $status = (int) substr($http_response_header[0], 9, 3);
+    $status = (int) substr($lines[0], 9, 3);
     return (object) ['status' => $status, 'body' => $body, 'id' => array_pop($ids[1]), 'cookies' => $cookies];
 }
 
 /** Runs code that sets up the driver with `$settings`, and returns the response's header lines and body. */
 function bare(string $code, string ...$headers): string
 {
-    $body = file_get_contents(URL . '/?bare', false, stream_context_create(['http' => [
-        'method' => 'POST', 'content' => "use Holdfast\\PhpSessions; $code", 'ignore_errors' => true,
-        'header' => ['Content-Type: text/plain', ...$headers],
-    ]]));
-    return implode("\n", $http_response_header) . "\n\n$body";
+    [$lines, $body] = post(URL . '/?bare', "use Holdfast\\PhpSessions; $code", ...$headers);
+    return implode("\n", $lines) . "\n\n$body";
 }
 
 /** Returns the first group of the pattern's last match in a line of the response. */
@@ -388,5 +383,15 @@ runTests([
             same(['503', '1'], [found('^HTTP\S+ (\d+)', $response), found('^Retry-After: (.*)', $response)]);
             same(null, found('(saved|Set-Cookie)', $response));
         });
+    },
+    'a cookie that the driver sends is partitioned like that of PHP' => function (): void {
+        // PHP has had this setting since 8.5.
+        $expected = ini_get('session.cookie_partitioned') === false ? null : 'Partitioned';
+        $start = 'ini_set("session.cookie_partitioned", "1");'
+            . '$sessions = PhpSessions::start($settings, ["cookie_secure" => 1]);';
+        foreach (['$_SESSION["user_id"] = newName();', '$sessions->logout();'] as $code) {
+            $response = bare($start . $code, 'Cookie: PHPSESSID=' . loggedIn(newName()));
+            same($expected, found('^Set-Cookie: .*(Partitioned)', $response));
+        }
     },
 ]);

@@ -203,13 +203,22 @@ function fallback(array $rows, ?Closure $onRead = null): Fallback
     };
 }
 
-/** Serves a script until this process ends, and returns its URL. */
-function serve(string $script): string
+/** Returns the code blocks under a heading of a page in the manual's frameworks directory. */
+function printedBlocks(string $page, string $heading): array
+{
+    $text = file_get_contents(__DIR__ . "/../../../../../../Sources/Documentation/frameworks/$page");
+    preg_match('/^##+ ' . preg_quote($heading) . '\n(.*?)(?=^##|\z)/ms', $text, $section);
+    preg_match_all('/^```\w+\n(.*?)^```/ms', $section[1] ?? '', $blocks);
+    return $blocks[1];
+}
+
+/** Runs PHP's server with these arguments, such as a script, until this process ends. Returns its URL. */
+function serve(string ...$arguments): string
 {
     $log = ($directory = getenv('APP_GATES')) . '/' . newName();
     $options = ['-q', '-doutput_buffering=0', '-ddisplay_errors=0', "-derror_log=$directory/errors.log"];
     $server = proc_open(
-        [PHP_BINARY, ...$options, "-dsys_temp_dir=$directory", '-S', '127.0.0.1:0', $script],
+        [PHP_BINARY, ...$options, "-dsys_temp_dir=$directory", '-S', '127.0.0.1:0', ...$arguments],
         [1 => ['file', $log, 'a'], 2 => ['file', $log, 'a']],
         $pipes
     );
@@ -218,6 +227,16 @@ function serve(string $script): string
         time() < $deadline || throw new RuntimeException('The server did not start: ' . file_get_contents($log));
     }
     return $url[0];
+}
+
+/** @return array{list<string>, string} The response's header lines and its body. */
+function post(string $url, string $content, string ...$headers): array
+{
+    $stream = fopen($url, 'r', false, stream_context_create(['http' => [
+        'method' => 'POST', 'content' => $content, 'ignore_errors' => true, 'timeout' => 120,
+        'header' => ['Content-Type: text/plain', ...$headers],
+    ]]));
+    return [stream_get_meta_data($stream)['wrapper_data'], stream_get_contents($stream)];
 }
 
 function deviceCount(string $user): int
