@@ -7,6 +7,6 @@ declare(strict_types=1);
 namespace Holdfast\Exception;
 
 /** The daemon cannot be reached, closed the connection or did not reply in time. */
-final class ConnectionException extends UnavailableException
+class ConnectionException extends UnavailableException
 {
 }

@@ -7,6 +7,6 @@ declare(strict_types=1);
 namespace Holdfast\Exception;
 
 /** Another request held the session's lock for too long, changed the same key, or replaced the id. */
-final class SessionBusyException extends UnavailableException
+class SessionBusyException extends UnavailableException
 {
 }

@@ -10,6 +10,7 @@ use Holdfast\Backend\Backend;
 use Holdfast\Backend\Backends;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
+use Holdfast\Http\HttpErrors;
 use Holdfast\IgnoredOptions;
 use Holdfast\Sessions;
 use Holdfast\Settings;
@@ -21,7 +22,6 @@ use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Session\SessionManager as BaseManager;
 use Illuminate\Support\ServiceProvider;
 use Symfony\Component\HttpKernel\Exception\ConflictHttpException;
-use Symfony\Component\HttpKernel\Exception\ServiceUnavailableHttpException;
 
 /** Registers the session driver `holdfast` and the service `Holdfast\Sessions`. Laravel discovers it automatically. */
 final class HoldfastServiceProvider extends ServiceProvider
@@ -78,10 +78,8 @@ final class HoldfastServiceProvider extends ServiceProvider
         });
         $this->callAfterResolving(ExceptionHandler::class, static function (ExceptionHandler $handler): void {
             if (method_exists($handler, 'map')) {
-                $handler->map(UnavailableException::class, static fn () => new ServiceUnavailableHttpException(
-                    UnavailableException::RETRY_AFTER_SECONDS,
-                    UnavailableException::PUBLIC_MESSAGE,
-                ));
+                $handler->map(UnavailableException::class, static fn (UnavailableException $error)
+                    => HttpErrors::from($error));
             }
             // Unlike map(), this leaves the exception to a callback that the app has registered first.
             if (method_exists($handler, 'renderable')) {

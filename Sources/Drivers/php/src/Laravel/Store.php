@@ -136,7 +136,11 @@ final class Store extends BaseStore
             // The middleware has already set its cookie, on a response that an exception discards.
             if ($this->request !== null && $session->id() !== null && (!$isSaved || $this->id !== $cookieId)) {
                 $minutes = config('session.expire_on_close') ? 0 : (int) ceil(self::configuredSeconds() / 60);
-                cookie()->queue($this->name, $this->id, $minutes, null, null, null, config('session.http_only', true));
+                $isHttpOnly = config('session.http_only', true);
+                $cookie = cookie($this->name, $this->id, $minutes, null, null, null, $isHttpOnly);
+                // Laravel's cookie jar does not know this setting, and nor do older versions of the framework.
+                $isPartitioned = config('session.partitioned') && method_exists($cookie, 'withPartitioned');
+                cookie()->queue($isPartitioned ? $cookie->withPartitioned() : $cookie);
             }
         }
     }

@@ -9,6 +9,7 @@ namespace Holdfast\Symfony;
 use Holdfast\CookieDefaults;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
+use Holdfast\Http\HttpErrors;
 use Holdfast\SharedCaches;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\HttpFoundation\Cookie;
@@ -18,7 +19,6 @@ use Symfony\Component\HttpKernel\Event\RequestEvent;
 use Symfony\Component\HttpKernel\Event\ResponseEvent;
 use Symfony\Component\HttpKernel\Event\TerminateEvent;
 use Symfony\Component\HttpKernel\Exception\ConflictHttpException;
-use Symfony\Component\HttpKernel\Exception\ServiceUnavailableHttpException;
 use Symfony\Component\HttpKernel\KernelEvents;
 
 /** @internal Gives the package's errors their statuses, and makes the response's cookie agree with what is stored. */
@@ -60,9 +60,7 @@ final class KernelListener implements EventSubscriberInterface
         for ($error = $event->getThrowable(); $error !== null; $error = $error->getPrevious()) {
             if ($error instanceof UnavailableException) {
                 $event->getRequest()->attributes->set(self::FAILED_ATTRIBUTE, true);
-                $event->setThrowable(
-                    new ServiceUnavailableHttpException($error::RETRY_AFTER_SECONDS, $error::PUBLIC_MESSAGE)
-                );
+                $event->setThrowable(HttpErrors::from($error));
             }
         }
     }

@@ -4,10 +4,17 @@
 
 declare(strict_types=1);
 
+use Holdfast\Backend\Address;
+use Holdfast\Backend\Connection;
+use Holdfast\Exception\ConnectionException;
+use Holdfast\Exception\SessionBusyException;
+use Holdfast\Exception\UnavailableException;
 use Holdfast\LinkedLogins;
 use Holdfast\Sessions;
+use Holdfast\Settings;
 use Illuminate\Auth\Events;
 use Illuminate\Container\Container;
+use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Contracts\Http\Kernel;
 use Illuminate\Http\Request;
 use Illuminate\Session\NullSessionHandler;
@@ -412,5 +419,47 @@ runTests([
             worker(['session.lifetime' => 60 * $hours])($id, fn () => null);
             same($hours, timeLeft($id)[0]);
         }
+    },
+    "the app's handler for a busy session goes first, and a general one still sees a 503" => function (): void {
+        $id = logIn(worker(), newName());
+        $handlers = [
+            [429, fn (SessionBusyException $error) => response('', 429)],
+            [429, fn (UnavailableException $error) => response('', 429)],
+            [503, fn (ConnectionException $error) => response('', 429)],
+            [503, fn (SessionBusyException $error) => null],
+            [503, fn (Throwable $error) => response('', $error->getStatusCode())],
+        ];
+        $token = command('SESSION.LOCK', $id)[0];
+        foreach ($handlers as [$status, $handler]) {
+            $boot = fn (Container $app) => $app[ExceptionHandler::class]->renderable($handler);
+            // The first request fails at its read, and the second at its save.
+            foreach ([LOCKING, []] as $config) {
+                $worker = worker($config + ['holdfast.lock_wait' => 0], $boot);
+                same($status, $worker($id, fn ($session) => $session->put('a', 1))->status);
+            }
+        }
+        command('SESSION.UNLOCK', $id, $token);
+    },
+    "the app's handler for a failed connection goes first" => function (): void {
+        $boot = fn (Container $app) => $app[ExceptionHandler::class]
+            ->renderable(fn (ConnectionException $error) => response('', 502));
+        same(502, worker(['holdfast.url' => getenv('APP_GATES') . '/missing'], $boot)(newName(), fn () => 1)->status);
+    },
+    'a cookie that the driver sends is partitioned like that of the framework' => function (): void {
+        $worker = worker(['session.partitioned' => true, 'session.secure' => true]);
+        $isPartitioned = fn (object $reply) => str_contains("{$reply->cookies['laravel_session']}", 'partitioned');
+        $plain = $worker(null, fn () => null);
+        same(method_exists($plain->cookies['laravel_session'], 'isPartitioned'), $isPartitioned($plain));
+        $login = $worker($plain->id, fn ($session) => $session->put(Auth::getName(), newName()));
+        $failure = $worker($login->id, fn ($session) => [$session->regenerate(), $session->put('a', oversized())]);
+        same(array_fill(0, 2, $isPartitioned($plain)), array_map($isPartitioned, [$login, $failure]));
+    },
+    'the printed setup keeps the cache out of the database of the sessions' => function (): void {
+        $key = 'session:{' . hash('sha256', logIn(worker(), newName())) . '}';
+        $printed = Dotenv\Dotenv::parse(printedBlocks('laravel.md', 'Native sessions')[0]);
+        $connection = new Connection(new Address(getenv('APP_URL')), new Settings());
+        // Laravel's default is database 1, and cache:clear flushes the whole database.
+        $hasSession = fn (int $database) => $connection->call(['EXISTS', $key], [], $database);
+        same([1, 0], array_map($hasSession, [1, (int) ($printed['REDIS_CACHE_DB'] ?? 1)]));
     },
 ]);

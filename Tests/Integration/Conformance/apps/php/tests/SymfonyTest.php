@@ -5,6 +5,7 @@
 declare(strict_types=1);
 
 use Holdfast\Exception\RememberMeException;
+use Holdfast\Exception\SessionBusyException;
 use Holdfast\Settings;
 use Holdfast\Symfony\HoldfastExtension;
 use Holdfast\Symfony\KernelListener;
@@ -19,6 +20,7 @@ use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpFoundation\Session\Session;
 use Symfony\Component\HttpFoundation\StreamedResponse;
 use Symfony\Component\HttpKernel\Event\RequestEvent;
+use Symfony\Component\HttpKernel\Exception\HttpExceptionInterface;
 use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
 
 require __DIR__ . '/support.php';
@@ -294,6 +296,36 @@ runTests([
             ($session = new Session($factory->createStorage(null)))->set('a', 1);
             $session->save();
             same([(float) $hours, 399.0], timeLeft($session->getId()));
+        }
+    },
+    "the app's listener for a busy session goes first, and a general one still sees a 503" => function (): void {
+        $id = steps(null, ['set', 'a', '1'])->id;
+        $listeners = [
+            [429, fn (Throwable $error) => $error instanceof SessionBusyException ? 429 : null],
+            [503, fn (Throwable $error) => null],
+            [503, fn (Throwable $error) => $error instanceof HttpExceptionInterface ? $error->getStatusCode() : 500],
+        ];
+        $pages = [
+            [0, fn ($session) => $session->get('a')],
+            // Twig wraps the exceptions of a template.
+            [0, fn ($session) => throw new Exception('', 0, new SessionBusyException('secret'))],
+            // This page fails at its save.
+            [false, fn ($session) => [$session->set('a', newName()), command('SESSION.SET', $id, '_sf2_attributes|'
+                . serialize(['a' => newName()]))]],
+        ];
+        foreach ($listeners as [$status, $listener]) {
+            foreach ($pages as [$lock, $page]) {
+                $token = $lock === 0 ? command('SESSION.LOCK', $id)[0] : null;
+                ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
+                $kernel->getContainer()->get('event_dispatcher')->addListener('kernel.exception', fn ($event)
+                    => ($own = $listener($event->getThrowable())) && $event->setResponse(new Response('', $own)));
+                $request = Request::create('/', 'GET', [], ['PHPSESSID' => $id]);
+                $controller = fn () => [$page($request->getSession()), new Response()][1];
+                $request->attributes->add(['_session_lock' => $lock, '_controller' => $controller]);
+                $response = $kernel->handle($request);
+                $token === null || command('SESSION.UNLOCK', $id, $token);
+                same([$status, []], [$response->getStatusCode(), $response->headers->getCookies()]);
+            }
         }
     },
 ]);
