@@ -50,6 +50,18 @@ function operations(Store $session, Request $request): array
         $operations[$method] = fn ($key, $value) => $session->$method((bool) $value);
     }
     $handler = $session->getHandler();
+    $newer = [
+        'except' => fn ($key) => array_keys($session->except([$key])),
+        'hasAny' => fn ($key) => $session->hasAny([$key, 'a']),
+        'id' => fn () => $session->id() === $session->getId(),
+        'setHandler' => fn () => $session->setHandler($handler) === $handler,
+        'hasPreviousUri' => fn () => $session->hasPreviousUri(),
+        'previousUri' => fn () => [$session->setPreviousUrl('/before'), $session->previousUri()->path()],
+        'previousRoute' => fn () => $session->previousRoute(),
+        'setPreviousRoute' => fn ($key) => $session->setPreviousRoute($key),
+        'cache' => fn () => [$session->cache()->forever('n', 1), $session->cache()->pull('n')],
+    ];
+    $operations += array_intersect_key($newer, array_flip(get_class_methods(Store::class)));
     $withNewId = function (Closure $body) use ($session): void {
         $id = $session->getId();
         $body();
@@ -57,6 +69,18 @@ function operations(Store $session, Request $request): array
         // Otherwise, a later start() would bring back the stock store's old data.
         $isKept && $session->migrate();
     };
+    if (method_exists(Store::class, 'macro')) {
+        $operations['macro mixin hasMacro flushMacros __call __callStatic'] = function ($key) use ($session): array {
+            Store::macro('read', fn (string $key) => $this->get($key));
+            Store::mixin(new class {
+                public function answer(): Closure
+                {
+                    return fn () => 42;
+                }
+            });
+            return [$session->read($key), $session::answer(), $session::flushMacros(), $session::hasMacro('read')];
+        };
+    }
     return $operations + [
         'all only' => fn ($key) => [array_keys($session->all()), $session->only([$key])],
         'replace' => fn ($key, $value) => $session->replace([$key => $value]),
@@ -109,7 +133,7 @@ $app->instance('request', $request = Request::capture());
 config(['session.driver' => QUERY['driver'] === 'stock' ? 'redis' : 'holdfast']);
 // The previous release lacks some settings.
 QUERY['driver'] === 'previous' && config(['holdfast' => NEWER_SETTINGS + config('holdfast')]);
-config(['session.encrypt' => QUERY['seed'] % 2 === 0]);
+config(['session.encrypt' => QUERY['seed'] % 2 === 0, 'cache.stores.session' => ['driver' => 'session']]);
 $app['router']->get('/inner', fn () => session()->increment('inner'))->middleware('site');
 $app['router']->post('/', fn () => perform(
     operations($request->session(), $request),
