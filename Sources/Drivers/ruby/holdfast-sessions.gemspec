@@ -14,5 +14,5 @@ Gem::Specification.new do |spec|
 
   # Rack 3 apps also need rack-session. Rack 2 includes its classes.
   spec.add_dependency 'rack', '>= 2.2', '< 4'
-  spec.add_dependency 'redis', '>= 4.0'
+  spec.add_dependency 'redis', '>= 4.0', '< 7'
 end
