@@ -46,6 +46,7 @@ class SessionMiddleware(DjangoMiddleware):
         # Production servers run no system checks, and must not start with an invalid setting either.
         if django_checks.has_engine():
             django_settings.options()
+            django_settings.user_key()
 
     def __call__(self, request: HttpRequest) -> Any:
         try:
