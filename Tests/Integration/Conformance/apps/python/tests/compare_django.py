@@ -30,7 +30,7 @@ class DjangoTests(comparison.Comparison, unittest.TestCase):
         *comparison.MAPPING_STEPS, *(f"s.{prefix}{call}" for call in CALLS for prefix in ("", "a")), "s.aset(K, V)",
         "ordered(s.akeys())", "ordered(s.avalues())", "ordered(s.aitems())", "s.decode(s.encode({K: V}))",
         "(s.key_salt, s.serializer, s.TEST_COOKIE_NAME, s.TEST_COOKIE_VALUE, s.get_session_cookie_age())",
-        "(s.update({K: V}), s.accessed, s.modified, s.is_empty())",
+        "(s.update({K: V}), s.accessed, s.modified, s.is_empty(), hasattr(s, '__bool__') and s.__bool__())",
         "s.create()", "s.acreate()", "login(0)", "login(0)", "login(1)", "auth.logout(request)",
         "auth.get_user(request).pk", "subrequest()", f"(s.save(), {LOOKUP}.get(K), s.exists(s.session_key))",
     )

@@ -66,6 +66,12 @@ class NestingTests(unittest.IsolatedAsyncioTestCase):
         await browser.get("/login")
         self.assertEqual(await self.views(browser), ["user", ""])
 
+    async def test_an_app_can_be_wrapped_with_its_stock_middleware(self):
+        self.start()
+        browser = Browser(SessionMiddleware(self.admin, self.holdfast))
+        await browser.get("/login")
+        self.assertEqual(support.call("SESSION.GET", browser.cookies["session"])[0], b'{"staff":true}')
+
     async def test_outside_the_driver_the_stock_middleware_is_unchanged(self):
         await self.start().get("/show")
         browser = Browser(self.admin)
