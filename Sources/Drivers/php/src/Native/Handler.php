@@ -49,7 +49,7 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
     /** The user as of the last read or login, and the user as of now. */
     private ?string $knownUser = null;
     private ?string $owner = null;
-    /** The id for a login or logout that is not saved yet, if its cookie had to be sent first. */
+    /** The session's id after a login or logout whose cookie had to be sent before the save. */
     private ?string $promisedId = null;
     private ?SessionLimitException $rejection = null;
     private bool $isAnnouncing = false;
@@ -183,14 +183,37 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
         return $this->session?->failure() ?? $this->rejection;
     }
 
-    /** Sets the cookie that the save will need for a changed user key, because the headers are about to be sent. */
+    /**
+     * Applies a changed user key before the headers are sent, because its cookie cannot follow them. The new id is
+     * stored and locked first, so that the browser's next request waits for the save, which stores `$_SESSION`.
+     */
     public function announceUserChange(): void
     {
-        $needsNewId = $this->userKey !== null && $this->usedId === session_id()
-            && $this->userOf($_SESSION ?? [], $this->knownUser) !== $this->knownUser;
-        if ($needsNewId) {
-            Cookie::send($this->promisedId ??= Session::generateId(), $_SESSION[Session::LIFETIME_KEY] ?? null);
+        // $_SESSION is incomplete until session_start() returns.
+        if ($this->userKey === null || $this->failure() !== null || Caller::isFunction('session_start')) {
+            return;
         }
+        $owner = $this->userOf($_SESSION ?? [], $this->knownUser);
+        if ($owner === $this->knownUser) {
+            return;
+        }
+        [$session, $phpId] = [$this->session(), session_id()];
+        $id = $phpId === $this->usedId ? Session::generateId() : $phpId;
+        if ($owner === null) {
+            $this->endSession();
+            $session->reserve($id);
+        }
+        try {
+            $isMoved = $owner !== null && $session->login($owner, $this->movedId = $id);
+        } catch (SessionLimitException $rejection) {
+            throw $this->rejection = $rejection;
+        }
+        // Only a session that was moved still has its lock.
+        $isMoved || $session->load($id);
+        Cookie::withdraw($this->promisedId ?? $phpId);
+        [$this->knownUser, $this->usedId, $this->promisedId] = [$owner, $phpId, $id];
+        $this->replacement = $id === $phpId ? $this->replacement : [$phpId, $id, self::requestTime()];
+        $session->id() === null || Cookie::send($id, $_SESSION[Session::LIFETIME_KEY] ?? null);
     }
 
     /** Gives the session to the user, and makes PHP adopt the new id. The next write stores `$_SESSION`. */
@@ -274,9 +297,15 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
             // Whichever key held the login is gone.
             $owner = $this->owner = null;
         }
-        if ($id === $this->usedId && ($owner !== $this->knownUser || $this->promisedId !== null)) {
-            $owner === null || $this->promisedId !== null || self::requireHeaders();
-            $this->replacement = [$id, $id = $this->promisedId ?? Session::generateId(), self::requestTime()];
+        if ($owner !== $this->knownUser && $this->rejection !== null && headers_sent()) {
+            // The response has already reported the rejection.
+            throw $this->rejection;
+        }
+        if ($id === $this->usedId && $owner !== $this->knownUser) {
+            $owner === null || self::requireHeaders();
+            $this->replacement = [$id, $id = Session::generateId(), self::requestTime()];
+        } elseif ($id === $this->usedId) {
+            $id = $this->promisedId ?? $id;
         }
         if ($owner !== $this->knownUser) {
             $owner === null ? $this->endSession() : $session->login($owner, $this->movedId = $id, $data);
@@ -330,7 +359,8 @@ final class Handler implements \SessionHandlerInterface, \SessionIdInterface, \S
 
     private function announceNext(?string $id): void
     {
-        $this->nextId = $id;
+        $this->promisedId === null || Cookie::withdraw($this->promisedId);
+        [$this->nextId, $this->promisedId] = [$id, null];
         $this->usedId = $id ?? $this->usedId;
     }
 

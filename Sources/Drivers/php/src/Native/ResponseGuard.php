@@ -6,6 +6,7 @@ declare(strict_types=1);
 
 namespace Holdfast\Native;
 
+use Holdfast\Exception\HoldfastException;
 use Holdfast\Exception\SessionLimitException;
 use Holdfast\Exception\UnavailableException;
 use Holdfast\Settings;
@@ -27,15 +28,13 @@ final class ResponseGuard
     private const BUFFER_BYTES = 1 << 20;
 
     private static bool $isBuffering = false;
-    /** Output that PHP would already have sent. */
-    private static string $held = '';
     private static ?Handler $handler = null;
     private static bool $overridesApp = false;
 
-    /** Buffers the output from now on, and handles the package's uncaught exceptions. */
+    /** Buffers the output from now on, unless it is an event stream, and handles the package's uncaught exceptions. */
     public static function install(Settings $settings): void
     {
-        self::buffer($settings);
+        self::isEventStream() || self::buffer($settings);
         $previous = set_exception_handler(static function (Throwable $error) use (&$previous): void {
             if ($error instanceof UnavailableException || $error instanceof SessionLimitException && !$previous) {
                 self::respond($error);
@@ -81,11 +80,13 @@ final class ResponseGuard
 
     private static function finishHeaders(): void
     {
-        if (($failure = self::overridingFailure()) !== null) {
-            self::setStatus($failure);
-        } elseif (session_status() === PHP_SESSION_ACTIVE) {
-            self::$handler?->announceUserChange();
+        try {
+            session_status() === PHP_SESSION_ACTIVE && self::$handler?->announceUserChange();
+            $failure = self::overridingFailure();
+        } catch (HoldfastException $failure) {
+            // The save throws it again.
         }
+        $failure === null || self::setStatus($failure);
         Cookie::keepPrivate();
     }
 
@@ -104,8 +105,8 @@ final class ResponseGuard
         $replaces = ($top['name'] ?? null) === 'default output handler'
             && ($top['flags'] & PHP_OUTPUT_HANDLER_STDFLAGS) === PHP_OUTPUT_HANDLER_STDFLAGS;
         $earlier = $replaces ? ob_get_clean() : '';
-        // An app without a buffer streams with flush() only, so the callback has to see every write.
-        $chunkBytes = $replaces ? $top['chunk_size'] : ($top === [] ? 1 : self::BUFFER_BYTES);
+        // A buffer without a limit may be capturing output that must not be sent.
+        $chunkBytes = $replaces && $top['chunk_size'] === 0 ? 0 : self::BUFFER_BYTES;
         $callback = static fn (string $output, int $phase): string => self::pass($output, $phase, $settings);
         self::$isBuffering = ob_start($callback, $chunkBytes);
         echo $earlier;
@@ -113,13 +114,6 @@ final class ResponseGuard
 
     private static function pass(string $output, int $phase, Settings $settings): string
     {
-        $isWrite = !($phase & (PHP_OUTPUT_HANDLER_FLUSH | PHP_OUTPUT_HANDLER_CLEAN | PHP_OUTPUT_HANDLER_FINAL));
-        $isStreaming = headers_sent() || self::$held === '' && self::isEventStream();
-        self::$held .= $output;
-        if ($isWrite && !$isStreaming && strlen(self::$held) < self::BUFFER_BYTES) {
-            return '';
-        }
-        [$output, self::$held] = [self::$held, ''];
         if ($phase & PHP_OUTPUT_HANDLER_FINAL) {
             self::$isBuffering = false;
             // Otherwise, the app has removed the buffer.
@@ -129,9 +123,11 @@ final class ResponseGuard
         return $output;
     }
 
+    /** `flush()` does not empty a buffer. Most apps set the type later, so the header of `EventSource` also counts. */
     private static function isEventStream(): bool
     {
-        return preg_grep('~^Content-Type:\s*text/event-stream~i', headers_list()) !== [];
+        return ($_SERVER['HTTP_ACCEPT'] ?? null) === 'text/event-stream'
+            || preg_grep('~^Content-Type:\s*text/event-stream~i', headers_list()) !== [];
     }
 
     /** Returns the body that replaces the page if the session has failed. */

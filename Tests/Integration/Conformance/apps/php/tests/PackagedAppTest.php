@@ -23,12 +23,13 @@ function site(string $socket, int $buffering = 0, string $settings = ''): string
 }
 
 /** Returns once the headers have arrived. */
-function open(string $site, ?string $id, string $code): object
+function open(string $site, ?string $id, string $code, string $accept = '*/*'): object
 {
     $stream = stream_socket_client(strtr($site, ['http' => 'tcp']));
     stream_set_timeout($stream, 10);
     $cookie = $id === null ? '' : "Cookie: PHPSESSID=$id\r\n";
-    fwrite($stream, "POST / HTTP/1.0\r\n{$cookie}Content-Length: " . strlen($code) . "\r\n\r\n$code");
+    $length = strlen($code);
+    fwrite($stream, "POST / HTTP/1.0\r\n{$cookie}Accept: $accept\r\nContent-Length: $length\r\n\r\n$code");
     $headers = (string) stream_get_line($stream, 65536, "\r\n\r\n");
     preg_match_all('/PHPSESSID=(\w+)/', $headers, $ids);
     return (object) [
@@ -108,13 +109,66 @@ runTests([
             same([null, ['a|i:2;', null]], [stored($user), stored($next)]);
         }
     },
+    'a request with the cookie of a flushed login or logout waits for the save' => function (): void {
+        [$site, $other] = [site(getenv('APP_URL')), site(getenv('APP_URL'))];
+        $user = fn (): string => visit($site, null, 'session_start(); $_SESSION["user_id"] = 6;')->id;
+        foreach (['flush();', 'ob_flush(); flush();'] as $flush) {
+            foreach ([[newVisitor(), '7'], [null, '7'], [$user(), '7'], [$user(), null]] as [$old, $name]) {
+                $gate = getenv('APP_GATES') . '/' . newName();
+                $page = open($site, $old, "session_start(); \$_SESSION['user_id'] = '$name'; echo 'page'; $flush
+                    for (\$end = time() + 20; !file_exists('$gate') && time() < \$end;) usleep(9000);
+                    usleep(200000); \$_SESSION['a'] = 2;");
+                [$before, $during] = [stored($old ?? newName()), stored($page->id)];
+                touch($gate);
+                $parallel = visit($other, $page->id, 'session_start(); echo @"$_SESSION[user_id],$_SESSION[a]";');
+                same(["$name,2", null, $name], [$parallel->body, $parallel->id, stored($page->id)[1]]);
+                same([null, false], [$before, str_contains($during[0], 'user_id')]);
+            }
+        }
+    },
+    'a flushed login that is rejected or fails sets the status, and leaves the session unchanged' => function (): void {
+        $login = sprintf('session_start(); $_SESSION["user_id"] = "%s"; echo "page"; ob_flush(); flush();', newName());
+        $limited = site(getenv('APP_URL'), 0, "'limit' => 1, 'limit_policy' => 'reject',");
+        same(200, visit($limited, null, $login)->status);
+        withServer(unconfirmed('SESSION.REGENERATE'), function (string $path) use ($limited, $login): void {
+            foreach ([409 => $limited, 503 => site($path)] as $status => $site) {
+                $response = visit($site, $guest = newVisitor(), $login);
+                same([$status, null, ['a|i:1;', null]], [$response->status, $response->id, stored($guest)]);
+            }
+        });
+    },
+    'the session can change again after a flush that sent nothing' => function (): void {
+        $site = site(getenv('APP_URL'));
+        foreach (['session_regenerate_id();' => '7', '$_SESSION["user_id"] = 8;' => '8'] as $change => $user) {
+            $id = visit($site, newVisitor(), "session_start(); \$_SESSION['user_id'] = 7; ob_flush(); $change")->id;
+            same(["a|i:1;user_id|i:$user;", $user], stored($id));
+        }
+    },
+    'output while PHP decodes the session is not a logout' => function (): void {
+        $site = site(getenv('APP_URL'));
+        $start = 'class Loud { function __wakeup() { echo "notice"; } } ob_end_clean(); session_start();';
+        $id = visit($site, null, $start . '$_SESSION = ["loud" => new Loud(), "user_id" => 7];')->id;
+        same([null, '7'], [visit($site, $id, $start)->id, stored($id)[1] ?? null]);
+    },
+    'an app that takes its output out of the buffer gets all of it' => function (): void {
+        foreach ([0, 4096] as $buffering) {
+            $site = site(getenv('APP_URL'), $buffering);
+            foreach (['echo ob_get_clean();', 'while (ob_get_level()) echo ob_get_clean();'] as $end) {
+                $body = visit($site, null, "session_start(); echo str_repeat('a', 5000); echo 'tail'; $end")->body;
+                same([$end => [5004, 'tail']], [$end => [strlen($body), substr($body, -4)]]);
+            }
+        }
+    },
     'the app sees the output buffer that PHP would give it' => function (): void {
         $code = 'session_start(); echo " "; $level = ob_get_level(); ob_get_length() && ob_clean(); echo $level;';
         same('1', visit(site(getenv('APP_URL'), 4096), null, $code)->body);
     },
     'each event of a stream is sent when the app flushes it' => function (): void {
-        $cases = [[0, 'flush();'], [0, '@ob_flush(); flush();'], [4096, 'ob_flush(); flush();']];
-        foreach ($cases as [$buffering, $flush]) {
+        $cases = [[0, 'flush();', 'text/event-stream']];
+        foreach (['text/event-stream', '*/*'] as $accept) {
+            array_push($cases, [0, '@ob_flush(); flush();', $accept], [4096, 'ob_flush(); flush();', $accept]);
+        }
+        foreach ($cases as [$buffering, $flush, $accept]) {
             $site = site(getenv('APP_URL'), $buffering);
             foreach (['', 'session_write_close();'] as $close) {
                 $gate = getenv('APP_GATES') . '/' . newName();
@@ -123,7 +177,7 @@ runTests([
                     foreach ([1, 2] as \$number) {
                         echo \"data: \$number\\n\"; $flush
                         for (\$end = time() + 20; !file_exists('$gate' . \$number) && time() < \$end;) usleep(9000);
-                    }");
+                    }", $accept);
                 foreach ([1, 2] as $number) {
                     same([$flush => "data: $number\n"], [$flush => fgets($response->body)]);
                     touch($gate . $number);
