@@ -25,7 +25,6 @@ def check_settings(**_: Any) -> list[Any]:
         options = django_settings.options()
         Address.parse(options)
         django_settings.previous_store()
-        django_settings.user_key()
     except ConfigurationError as error:
         return [checks.Error(str(error), id="holdfast.E001")]
     if not has_middleware():

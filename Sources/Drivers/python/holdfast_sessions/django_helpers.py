@@ -48,12 +48,6 @@ def revoke(user: Any, handle: str) -> Revocation:
 
 def logout_others(request: HttpRequest) -> Revocation:
     """Revokes all sessions of the request's user except the current one."""
-    if django_settings.user_key() and isinstance(session := request.session, SessionStore):
-        session._settle()
-        if (name := session._state.user) is None:
-            return Revocation()
-        if name != str(_primary_key(getattr(request, "user", None))):
-            return logout_everywhere(name, but=session)
     return logout_everywhere(request.user, but=request.session)
 
 

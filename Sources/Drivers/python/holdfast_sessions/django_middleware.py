@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import inspect
 import time
-from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, Optional
+from collections.abc import Awaitable, Callable
+from typing import Any
 
 from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.contrib.sessions.middleware import SessionMiddleware as DjangoMiddleware
-from django.core.handlers.base import BaseHandler
 from django.core.handlers.exception import response_for_exception
 from django.http import HttpRequest, HttpResponse
-from django.template.response import SimpleTemplateResponse
 from django.utils.cache import patch_vary_headers
 from django.utils.http import http_date
 
@@ -28,7 +25,6 @@ from .headers import is_https, make_private
 from .visitor import Visitor
 
 _OWN_SESSION = "_holdfast_session"
-_Hook = Callable[[HttpRequest, Any], Optional[HttpResponse]]
 
 
 class _ErrorResponse(HttpResponse):
@@ -36,17 +32,13 @@ class _ErrorResponse(HttpResponse):
 
 
 class SessionMiddleware(DjangoMiddleware):
-    """Replaces Django's middleware, under WSGI and ASGI. Responds with 503 in an outage and 409 to a rejected login,
-    unless another middleware's `process_exception` answers that error.
-    """
+    """Replaces Django's middleware, under WSGI and ASGI. Responds with 503 in an outage and 409 to a rejected login."""
 
     def __init__(self, get_response: Any) -> None:
         super().__init__(get_response)
-        self._exception_hooks = _exception_hooks()
         # Production servers run no system checks, and must not start with an invalid setting either.
         if django_checks.has_engine():
             django_settings.options()
-            django_settings.user_key()
 
     def __call__(self, request: HttpRequest) -> Any:
         try:
@@ -73,27 +65,10 @@ class SessionMiddleware(DjangoMiddleware):
             # A view can replace `request.session`, as SAML libraries do.
             setattr(request, _OWN_SESSION, session)
 
-    def process_exception(self, request: HttpRequest, exception: BaseException | None) -> HttpResponse | None:
-        if (page := error_page(exception)) is None:
-            return None
-        # Django would not ask the middleware above this one after an answer.
-        _, above = self._other_hooks()
-        return _first_answer(above, request, exception) or _ErrorResponse(
-            page.text, "text/plain; charset=utf-8", page.status, headers=page.headers)
-
-    def _handle(self, request: HttpRequest, error: BaseException | None) -> HttpResponse | None:
-        """Answers one of the driver's errors outside the view, for which Django asks no middleware."""
-        if error_page(error) is None:
-            return None
-        below, _ = self._other_hooks()
-        return _first_answer(below, request, error) or self.process_exception(request, error)
-
-    def _other_hooks(self) -> tuple[Sequence[_Hook], Sequence[_Hook]]:
-        """Returns the hooks below and above this middleware, or none if another middleware wraps and calls it."""
-        for index, hook in enumerate(hooks := self._exception_hooks):
-            if getattr(hook, "__self__", None) is self:
-                return hooks[:index], hooks[index + 1:]
-        return (), ()
+    def process_exception(self, _: HttpRequest, exception: BaseException | None) -> HttpResponse | None:
+        if page := error_page(exception):
+            return _ErrorResponse(page.text, "text/plain; charset=utf-8", page.status, headers=page.headers)
+        return None
 
     def process_response(self, request: HttpRequest, response: HttpResponse) -> HttpResponse:
         try:
@@ -115,10 +90,10 @@ class SessionMiddleware(DjangoMiddleware):
                 if response.status_code == 500:
                     # process_exception does not see errors in other middleware.
                     cause = session.failure if is_outage(session.failure) else session._rejection
-                    response = self._handle(request, cause) or response
+                    response = self.process_exception(request, cause) or response
         except Exception as error:
             session._run(session._state.discard())
-            page = self._handle(request, error)
+            page = self.process_exception(request, error)
             if page is None and not session._state.has_new_id:
                 raise
             # An error response must carry a new id too, or the visitor would be logged out.
@@ -180,25 +155,6 @@ class ASGIMiddleware:
         visitor = Visitor.from_request((scope.get("client") or [None])[0], headers.get(b"user-agent"))
         with django_caller.serving(Caller.from_scope(scope, lambda: visitor)):
             return await self.app(scope, receive, send)
-
-
-def _exception_hooks() -> Sequence[_Hook]:
-    """Returns the list of `process_exception` methods that Django is filling, innermost first.
-
-    Django does not pass its handler to a middleware, so this looks for it among the callers.
-    """
-    frame = inspect.currentframe()
-    while frame and not isinstance(frame.f_locals.get("self"), BaseHandler):
-        frame = frame.f_back
-    return getattr(frame.f_locals["self"], "_exception_middleware", ()) if frame else ()
-
-
-def _first_answer(hooks: Sequence[_Hook], request: HttpRequest, error: BaseException | None) -> HttpResponse | None:
-    """Status 500 counts as no answer, because many apps send it for every exception."""
-    for hook in hooks:
-        if (response := hook(request, error)) and response.status_code != 500:
-            return response.render() if isinstance(response, SimpleTemplateResponse) else response
-    return None
 
 
 def _serving(request: HttpRequest) -> contextlib.AbstractContextManager[None]:

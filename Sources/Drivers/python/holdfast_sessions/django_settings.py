@@ -15,7 +15,6 @@ from redis.connection import parse_url
 
 from . import ignored
 from .client import Client
-from .data import UserKey, require_user_key
 from .errors import ConfigurationError
 from .migration import PreviousStore
 from .options import SETTING_NAMES, Options
@@ -27,14 +26,6 @@ def options() -> Options:
     """Reads the settings on each call, so `override_settings` takes effect."""
     hooks = {option: _hook(SETTING_NAMES[option]) for option in ("invalidate_remember_tokens", "fallback")}
     return Options.from_settings(lambda setting: getattr(settings, setting, None), hooks)
-
-
-def user_key() -> UserKey:
-    """Names the logins that an app keeps outside `django.contrib.auth`, if any."""
-    key: UserKey = getattr(settings, "HOLDFAST_USER_KEY", None)
-    if key is not None:
-        require_user_key(key)
-    return key
 
 
 def _hook(name: str) -> Any:
@@ -59,9 +50,8 @@ def _warn_of_ignored_settings() -> None:
     names = [name for name in dir(settings)
              if name.startswith(("HOLDFAST_", "SESSION_")) and getattr(settings, name, None) is not None]
     ignored.check_settings(
-        names, ("HOLDFAST_COUNT_FAILED_LOGINS", "HOLDFAST_MIGRATE_FROM", "HOLDFAST_REVOKE_CLOSED_ACCOUNTS",
-                "HOLDFAST_USER_KEY"))
-    if "HOLDFAST_GUEST_IDS" in names and "HOLDFAST_USER_KEY" not in names:
+        names, ("HOLDFAST_COUNT_FAILED_LOGINS", "HOLDFAST_MIGRATE_FROM", "HOLDFAST_REVOKE_CLOSED_ACCOUNTS"))
+    if "HOLDFAST_GUEST_IDS" in names:
         ignored.warn("HOLDFAST_GUEST_IDS", "Django stores no user id for guests.")
     if "HOLDFAST_FALLBACK" in names:
         # The fallback's engine may still need its settings.

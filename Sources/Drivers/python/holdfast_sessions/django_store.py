@@ -37,10 +37,8 @@ class SessionStore(SessionBase):
     _validate_session_key: Callable[[str | None], bool]
 
     def __init__(self, session_key: str | None = None) -> None:
-        options, user_key = django_settings.options(), django_settings.user_key() or auth.SESSION_KEY
-        data_format = DataFormat(
-            self._dumps, self._loads, self._idle_seconds, user_key, auth.SESSION_KEY, options.guest_ids)
-        self._state = Lifecycle(session_key, options, data_format, django_settings.previous_store())
+        data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY, auth.SESSION_KEY)
+        self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store())
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
         self.is_locking = False

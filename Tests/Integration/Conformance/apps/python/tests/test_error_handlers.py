@@ -33,19 +33,8 @@ def stored(session_id):
 
 
 class Busy(MiddlewareMixin):
-    status = 429
-
     def process_exception(self, request, error):
-        return HttpResponse(status=self.status) if isinstance(error, SessionBusyError) else None
-
-
-class Generic(Busy):
-    status = 500
-
-
-class Reader(MiddlewareMixin):
-    def process_request(self, request):
-        request.session.get("a")
+        return HttpResponse(status=429) if isinstance(error, SessionBusyError) else None
 
 
 class Handlers:
@@ -71,16 +60,12 @@ class Handlers:
             self.assertEqual((reply.status, reply.headers["retry-after"]), (503, ["2"]))
 
 
-class DjangoTests(Handlers, unittest.TestCase):
-    def sites(self, **options):
-        busy, reader, stock = f"{__name__}.Busy", f"{__name__}.Reader", settings.MIDDLEWARE
-        for middleware in ([*stock, busy], [busy, *stock], [busy, *stock, reader]):
-            yield sites.Django(self, {"MIDDLEWARE": middleware}, **options)
-
-    def test_a_generic_500_does_not_replace_the_drivers_page(self):
-        site = sites.Django(self, {"MIDDLEWARE": [f"{__name__}.Generic", *settings.MIDDLEWARE]})
+class DjangoTests(unittest.TestCase):
+    def test_a_later_middleware_answers_a_views_error(self):
+        site = sites.Django(self, {"MIDDLEWARE": [*settings.MIDDLEWARE, f"{__name__}.Busy"]}, lock=True, lock_wait=0)
         site.store(a=1)
-        self.assertEqual(site.visit(lambda session: conflict(session, site.session_id)).status, 503)
+        lock(site.session_id)
+        self.assertEqual(site.store(a=2).status, 429)
 
 
 class FlaskTests(Handlers, unittest.TestCase):

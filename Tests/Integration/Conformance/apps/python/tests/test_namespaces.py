@@ -131,6 +131,6 @@ class IgnoredOptionTests(unittest.TestCase):
         self.check(lambda: Site(**config), *config)
 
     def test_djangos_settings(self):
-        config = {"SESSION_CACHE_ALIAS": "sessions", "HOLDFAST_SAFE_COOKIE": "secret"}
+        config = {"SESSION_CACHE_ALIAS": "sessions", "HOLDFAST_USER_KEY": "secret"}
         with override_settings(**config):
             self.check(lambda: holdfast_django.devices("ann"), *config)
