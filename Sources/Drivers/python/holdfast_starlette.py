@@ -245,7 +245,8 @@ class SessionMiddleware:
         lifecycle = Lifecycle(cookie, holdfast._options, holdfast._format, holdfast._previous)
         lifecycle.visitor = _visitor(request)
         scope[_SCOPE_KEY] = RequestState(lifecycle, asyncio.Lock(), can_set_cookie=scope["type"] == "http")
-        scope["session"], scope[starlette_nesting.SCOPE_KEY] = UnloadedSession(), self._shared_cookie
+        scope["session"] = UnloadedSession()
+        scope[starlette_nesting.SCOPE_KEY] = self._shared_cookie._replace(endpoint=scope.get("endpoint"))
         if scope["type"] == "websocket":
             await self._run_websocket(request, receive, send)
             return

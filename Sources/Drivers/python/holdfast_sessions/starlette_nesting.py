@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lets Starlette's own session middleware share the driver's session, as two of its own share one cookie.
+"""Keeps Starlette's own session middleware, inside the driver's, from overwriting the driver's cookie.
 
-Libraries such as SQLAdmin mount that middleware themselves. It would replace `request.session` and overwrite the
-driver's cookie, and it has no hook to prevent that, so the driver wraps its `__call__`.
+An app that the driver wraps gets the driver's session instead of its own. A mounted app, such as SQLAdmin, keeps its
+own session under another cookie name: it may have another secret, and must not take the site's keys for its login.
+That middleware has no hook for either, so the driver wraps its `__call__`.
 """
 from __future__ import annotations
 
+import copy
 import functools
 from collections.abc import Awaitable, Callable
 from typing import Any, NamedTuple
@@ -20,11 +22,13 @@ class SharedCookie(NamedTuple):
     name: str
     path: str
     load: Callable[[HTTPConnection], Awaitable[object]]
+    # The endpoint of the scope that the driver saw. A mount replaces it.
+    endpoint: object = None
 
 
 @functools.cache
 def install() -> None:
-    """Affects only requests that have passed through the driver's middleware with the same cookie name and path."""
+    """Affects only requests that have passed through the driver's middleware with the same cookie name."""
     try:
         from starlette.middleware.sessions import SessionMiddleware
     except ImportError:
@@ -35,9 +39,13 @@ def install() -> None:
     @functools.wraps(stock_call)
     async def call(self: Any, scope: Scope, receive: Receive, send: Send) -> None:
         shared = scope.get(SCOPE_KEY)
-        if shared and (shared.name, shared.path) == (self.session_cookie, self.path):
+        if not shared or shared.name != self.session_cookie:
+            await stock_call(self, scope, receive, send)
+        elif scope.get("endpoint") is shared.endpoint and shared.path == self.path:
             await shared.load(HTTPConnection(scope))
             await self.app(scope, receive, send)
         else:
-            await stock_call(self, scope, receive, send)
+            renamed = copy.copy(self)
+            renamed.session_cookie += "_mounted"
+            await stock_call(renamed, scope, receive, send)
     SessionMiddleware.__call__ = call  # type: ignore[method-assign]

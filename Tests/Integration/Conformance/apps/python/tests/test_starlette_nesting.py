@@ -39,21 +39,21 @@ class NestingTests(unittest.IsolatedAsyncioTestCase):
     async def views(self, browser):
         return [await browser.get("/show"), await browser.get("/admin/show")]
 
-    async def test_both_logins_last_until_a_revocation(self):
+    async def test_both_logins_last_and_neither_sees_the_other(self):
         for autoload in (True, False):
             for paths in (("/login", "/admin/login"), ("/admin/login", "/login")):
                 browser = self.start(autoload)
                 for path in paths:
                     await browser.get(path)
-                self.assertEqual(await self.views(browser), ["staff user"] * 2)
+                self.assertEqual(await self.views(browser), ["user", "staff"])
                 await self.holdfast.logout_everywhere(self.user)
-                self.assertEqual(await self.views(browser), ["", ""])
+                self.assertEqual(await self.views(browser), ["", "staff"])
 
-    async def test_the_admins_logout_revokes_the_session(self):
+    async def test_the_admins_logout_keeps_the_sites_login(self):
         browser = self.start()
-        for path in ("/login", "/admin/logout"):
+        for path in ("/login", "/admin/login", "/admin/logout"):
             await browser.get(path)
-        self.assertEqual((browser.cookies, await self.holdfast.devices(self.user)), ({}, []))
+        self.assertEqual(await self.views(browser), ["user", ""])
 
     async def test_another_cookie_stays_a_separate_session(self):
         browser = self.start(session_cookie="admin")
