@@ -16,7 +16,7 @@ run_typeprof() {
     -e 'AccountChanges(::Declaration#|#(destroyed|saved_change_to_attribute)\?$)'
     # TypeProf misreads attr_writer, the blocks of Struct.new and define_method, keywords that become a hash, and
     # record types.
-    -e 'Helpers\)#client=$|Lock#id=$|Sessions\)#(new|members)$|Event\)#parse$|IndifferentHash\)#stored_key$'
+    -e 'Helpers\)#client=$|Lock#id=$|Sessions\)#(new|members)$|Event\)#parse$'
     -e '/(helpers|memory_backend)\.rb.*\(0 for 1\)$'
     -e '/cookie_store_fallback\.rb.*:expected: '
   )

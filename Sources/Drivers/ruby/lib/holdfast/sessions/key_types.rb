@@ -19,7 +19,7 @@ module Holdfast
         # Returns the app's data as it is stored.
         def encode(data, settings)
           stored = Payload.convert(data).reject { |name, _| companion?(name) }
-          return stored unless settings[:indifferent_keys]
+          return stored unless settings[:indifferent_keys].nil?
 
           originals = data.transform_keys { |key| Payload.text(key.to_s) }
           companions = stored.filter_map do |name, value|
@@ -32,9 +32,10 @@ module Holdfast
         # Returns stored data as the app sees it, without the gem's own keys.
         def decode(stored, settings)
           visible = stored.except(*Payload::OWN_KEYS).reject { |name, _| companion?(name) }
-          return visible unless settings[:indifferent_keys]
+          return visible if settings[:indifferent_keys] == false
 
-          visible.to_h { |name, value| [name, restore(value, stored_letters(stored, name).to_s.chars)] }
+          types = settings[:indifferent_keys] ? {} : stored
+          visible.to_h { |name, value| [name, restore(value, stored_letters(types, name).to_s.chars)] }
         end
 
         # Drops the companions whose values have changed without them, as they do under an earlier release.

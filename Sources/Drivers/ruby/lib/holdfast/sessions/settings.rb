@@ -44,7 +44,7 @@ module Holdfast
         limit: [nil, 'an integer from 1 to 10000', ->(value) { value.is_a?(Integer) && value.between?(1, 10_000) }],
         limit_policy: [:evict, *one_of.call('evict', 'reject')],
         bind: [:off, *one_of.call('off', 'report', 'enforce')],
-        indifferent_keys: [true, *boolean],
+        indifferent_keys: [nil, *boolean],
         user_key: [nil, 'a session key or false', lambda { |value|
           value == false || ((value.is_a?(String) || value.is_a?(Symbol)) && !value.empty?)
         }],

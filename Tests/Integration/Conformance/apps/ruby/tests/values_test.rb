@@ -29,7 +29,7 @@ class RackValuesTest < Minitest::Test
   end
 
   def test_nested_keys_keep_their_types_by_default
-    [{}, { url: 'memory://' }, { indifferent_keys: true }].each do |options|
+    [{}, { url: 'memory://' }].each do |options|
       browser = log_in(storing({ query: QUERY }, **options), user: unique)
       assert_equal({ 'query' => QUERY }, browser.data.except('warden.user.user.key'))
     end
@@ -51,6 +51,11 @@ class RackValuesTest < Minitest::Test
   def test_keys_are_only_strings_if_the_app_has_chosen_that
     browser = storing({ cart: { sku: 1 } }, indifferent_keys: false)
     assert_equal ['{"cart":{"sku":1}}', nil], [stored_text(browser), browser.data['cart'][:sku]]
+  end
+
+  def test_an_app_that_has_chosen_indifferent_keys_gets_strings
+    filter = storing({ filter: { status: 'open' } }, indifferent_keys: true).data['filter']
+    assert_equal [%w[status], 'open'], [filter.keys, filter[:status]]
   end
 
   def test_symbols_find_the_keys_that_an_earlier_release_stored
