@@ -80,6 +80,15 @@ import Testing
     }
   }
 
+  @Test func aLargeFormFitsAndMergesByDefault() async throws {
+    try await withSessions { _, runner in
+      let id = try Self.session(#"{"a":1}"#, runner)
+      let form = #""form":"\#(String(repeating: "x", count: 2_621_440))""#
+      #expect(try Self.merge(runner, id, "{\(form)}") == .value(.integer(3)))
+      #expect(try runner.run("GET", id)["data"].text?.utf8.count == form.utf8.count + 8)
+    }
+  }
+
   @Test func theResultMustFitTheSizeLimit() async throws {
     try await withSessions({ $0.dataBytesMax = 13 }) { _, runner in
       let id = try Self.session(#"{"a":1}"#, runner)

@@ -35,7 +35,8 @@ package struct SessionConfiguration: Sendable, Equatable {
   /// The keys that encrypt data in Redis.
   package var encryptionKeys = EncryptionKeys()
   /// Maximum size of the data before compression.
-  package var dataBytesMax = 512 << 10
+  /// Django's form wizards keep a form in the session, and Django accepts 2.5 MiB of form data.
+  package var dataBytesMax = 4 << 20
   /// Maximum size of `META`.
   package var metaBytesMax = 4096
   /// Maximum length of a user ID.

@@ -101,7 +101,8 @@ package final class SessionContext: Sendable {
       ? nil
       : CommandError(
         "\(ErrorWord.tooBig) the session data is \(data.count) bytes, which exceeds "
-          + "sessions.dataBytes (\(configuration.dataBytesMax) bytes); nothing was written"
+          + "sessions.dataBytes (\(configuration.dataBytesMax) bytes); nothing was written. Store less "
+          + "in the session, or raise that setting"
       )
   }
 }

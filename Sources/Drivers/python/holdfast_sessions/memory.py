@@ -23,7 +23,7 @@ _MARKER_MILLISECONDS = 30 * 86_400_000
 _EVENTS_MAX = 10_000
 _SESSIONS_PER_USER_MAX = 1000
 _FAILED_USERS_MAX = 50_000
-_DATA_BYTES_MAX = 512 << 10
+_DATA_BYTES_MAX = 4 << 20
 # How many values follow an option, if not one.
 _ARITY = {b"LOGIN": 0, b"REASON": 0, b"NOTOUCH": 0, b"FULL": 0, b"ANYIP": 0, b"IFNOTREVOKED": 0, b"BIND": 2,
           b"LIMIT": 2, b"NOWAIT": 0, b"OPEN": 0, b"UNLOCK": 0, b"CHECK": 0, b"DRYRUN": 0}

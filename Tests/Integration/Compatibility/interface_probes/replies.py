@@ -126,7 +126,7 @@ def on_one_day(probe):
 def _conversation(lab, protocol, attempt):
     # A Redis of its own makes every count in the replies predictable.
     daemon = lab.start_standalone(f"resp{protocol}-{attempt}")
-    values = {"<unknown>": "0" * 64, "<chosen>": "c" * 64, "<oversized>": "x" * (4 << 20),
+    values = {"<unknown>": "0" * 64, "<chosen>": "c" * 64, "<oversized>": "x" * (5 << 20),
               "<yesterday>": utc_day(-1), "<today>": utc_day(), "<tomorrow>": utc_day(1)}
     with daemon.connect(protocol) as client:
         def call(step):

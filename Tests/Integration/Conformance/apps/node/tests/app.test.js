@@ -58,7 +58,7 @@ test('a failed request stores all of its changes or none', async (t) => {
       await visitor.visit(put('cart', 7));
       const { status } = await visitor.visit(async (request) => {
         await login(request, user);
-        request.session.pending = isStorable || 'x'.repeat(600_000);
+        request.session.pending = isStorable || 'x'.repeat(4_200_000);
         throw new Error('the code could not be sent');
       });
       const { cart, pending, name, passport } = await visitor.read(contents);
@@ -73,7 +73,7 @@ test('a failed change of user leaves neither user logged in', async (t) => {
   await visitor.visit(logIn(unique()));
   await visitor.visit(async (request) => {
     await logIn(unique())(request);
-    request.session.pending = 'x'.repeat(600_000);
+    request.session.pending = 'x'.repeat(4_200_000);
   });
   assert.deepEqual(await visitor.read(contents), {});
 });

@@ -212,7 +212,7 @@ test('migration leaves a key that it cannot decode', async (t) => {
 
 test('migration leaves a key that is too large, and destroy() deletes one that is not adopted yet', async (t) => {
   const [client, large, revoked] = [await connect(t), unique(), unique()];
-  for (const [id, cart] of [[large, 'x'.repeat(600_000)], [revoked, 'x']]) {
+  for (const [id, cart] of [[large, 'x'.repeat(4_200_000)], [revoked, 'x']]) {
     await client.sendCommand(['SET', `app:${id}`, JSON.stringify({ cookie: {}, cart }), 'EX', '600']);
   }
   const store = newStore(client, { migrate: { prefix: 'app:' }, logger: { error() {} } });

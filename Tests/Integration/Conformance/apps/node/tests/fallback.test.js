@@ -117,7 +117,7 @@ test('an error of remove() is logged', async (t) => {
 test('a record that is too large is kept', async (t) => {
   const { oldVisitor, records, removed } = await switched(t);
   const visitor = await oldVisitor();
-  records.get(visitor.id).cart = 'x'.repeat(600_000);
+  records.get(visitor.id).cart = 'x'.repeat(4_200_000);
   assert.deepEqual([await visitor.read(who), removed], [[null, null], []]);
 });
 

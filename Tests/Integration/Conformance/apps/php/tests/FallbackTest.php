@@ -69,7 +69,7 @@ runTests([
     },
     'a record that is too large, or whose user is invalid or unreadable, is logged and kept' => function (): void {
         $users = ['user_id|O:6:"UserId":0:{}', 'user_id|s:1:"*";', 'user_id|' . serialize(str_repeat('x', 257))];
-        foreach (['a|' . serialize(str_repeat('x', 600000)), ...$users] as $data) {
+        foreach (['a|' . serialize(str_repeat('x', 4200000)), ...$users] as $data) {
             $store = fallback($rows = [$id = newName() => $data]);
             command('SET', "old:$id", $data, 'EX', '600');
             $log = new ArrayObject();

@@ -56,7 +56,7 @@ class DjangoTests(unittest.TestCase):
     def test_unusable_keys_are_left_unchanged(self):
         # The second case shows that a JSON cache is never unpickled.
         cases = [(BUILT_IN, pickle.dumps({"a": {1}})), (JSON, pickle.dumps({"a": 1})), (BUILT_IN, b"7"),
-                 (BUILT_IN, pickle.dumps({"a": "x" * 600_000}))]
+                 (BUILT_IN, pickle.dumps({"a": "x" * 4_200_000}))]
         for backend, value in cases:
             with self.subTest(value[:30]), migrating_from(backend), self.assertLogs("holdfast_sessions") as log:
                 session_id, key = cached_session(a=1)

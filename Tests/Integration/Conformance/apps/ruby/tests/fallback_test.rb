@@ -88,7 +88,7 @@ class RackFallbackTest < Minitest::Test
 
   def test_a_session_that_is_too_large_is_left_in_the_old_store
     old_store.deletes = true
-    assert_equal [{}, 1], [old_visitor({ a: 'x' * 600_000 }).data, old_store.records.size]
+    assert_equal [{}, 1], [old_visitor({ a: 'x' * 4_200_000 }).data, old_store.records.size]
   end
 
   def test_a_session_that_json_cannot_hold_is_left_in_the_old_store

@@ -184,7 +184,7 @@ class RackStoreTest < Minitest::Test
   def test_migration_leaves_a_session_that_is_too_large
     migrating = app(migrate: { namespace: 'old' })
     id = Rack::Session::SessionId.new(unique)
-    HoldfastSession.ask('SET', "old:#{id.private_id}", Marshal.dump({ a: 'x' * 600_000 }), 'EX', 600)
+    HoldfastSession.ask('SET', "old:#{id.private_id}", Marshal.dump({ a: 'x' * 4_200_000 }), 'EX', 600)
     assert_empty Visitor.new(migrating, id.public_id).data
     assert_equal 1, HoldfastSession.ask('EXISTS', "old:#{id.private_id}")
   end
