@@ -82,6 +82,14 @@ struct NamespaceFaultTests {
     let output = try await tool(daemon, "sessions", "logout", "7", "--namespace", "shop")
     #expect(output.hasPrefix("Revoked 1 session."))
     #expect(try await shop.first("GET \(id)7") == nil)
+    let events = try await tool(daemon, "events")
+    #expect(events.contains(#"revoked 1 session of user "7" in namespace shop"#))
+    let show = #"echo "$0" | "$1" sessions show --namespace shop --socket "$2""#
+    let shown = try await runProgram(
+      "/bin/sh", ["-c", show, "\(id)7", Program.find("holdfast"), daemon.socketPath],
+      in: TestDirectory())
+    #expect(shown.status == .exited(1) && shown.output.contains("logged out everywhere"))
+    #expect(!(events + shown.output).contains(id))
   }
 
   @Test("With Sentinel, apps stay apart through a crash")

@@ -4,6 +4,7 @@ import Foundation
 import Proxy
 import RESP
 import Monitor
+import Sessions
 import Settings
 import TestSupport
 import Testing
@@ -34,6 +35,9 @@ struct EscapingTests {
       number: 1, kind: .outage, oldAddress: NodeAddress(host: text, port: 3), oldGeneration: 1)
     outage.evidence = text
     snapshot.failovers.record(outage)
+    var lock = LockView(handle: "l")
+    (lock.user, lock.pid, lock.route, lock.waitingRoutes) = (text, 7, text, [text])
+    snapshot.contendedLocks = [lock]
     snapshot.hostName = text
     snapshot.settings.sentinel.master = text
     snapshot.troubles = [.init(part: text, text: text, advice: text)]

@@ -25,6 +25,16 @@ struct EventLogTests {
     #expect(log.entries(since: 1500, count: 3).isEmpty)
   }
 
+  @Test func visitorsEventsDoNotPushOutAFailover() {
+    let log = Self.log()
+    log.post(JournalEvent(.masterSwitched, "x"))
+    for second in 0..<Int64(3 * EventLog.entriesMax) {
+      log.post(JournalEvent(.sessionsRevoked, "y"), atUptimeMilliseconds: second * 1000)
+    }
+    let entries = log.entries(since: 0, count: .max)
+    #expect(entries.count == EventLog.entriesMax && entries.first?.event.kind == .masterSwitched)
+  }
+
   @Test func countsRateLimitedEvents() {
     let log = Self.log()
     for _ in 0..<1000 { log.post(JournalEvent(.clientRefused, "x")) }

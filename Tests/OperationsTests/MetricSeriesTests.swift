@@ -47,7 +47,7 @@ struct MetricSeriesTests {
 
   @Test func lockOutcomesDoNotOverlap() {
     var snapshot = Snapshot()
-    (snapshot.locks.granted, snapshot.locks.busy) = (7, 5)
+    (snapshot.locks.granted, snapshot.counts.busyLocks) = (7, 5)
     (snapshot.locks.handedOver, snapshot.locks.freedByDeath) = (3, 2)
     let answers: [Substring] = [
       #"{outcome="granted"} 7"#, #"{outcome="busy"} 5"#, #"{outcome="nomaster"} 0"#,

@@ -4,6 +4,7 @@ import Foundation
 import RESP
 import Systemd
 import TestSupport
+import Sessions
 import Testing
 
 @testable import Operations
@@ -32,6 +33,7 @@ struct ReferenceTests {
         deferred: 0)
     ]
     snapshot.counts.crossSlot = [CrossSlotUse(command: "MGET", keys: "*", remedy: .nothing): 1]
+    snapshot.counts.incidents.add(SessionIncident(.lock, in: .unnamed))
     snapshot.certificateEnds = ["redis.tls.caFile": 0]
     snapshot.troubles = [.init(part: "part", text: "", advice: "")]
     var timeline = FailoverTimeline(number: 1, kind: .crash, oldAddress: node, oldGeneration: 1)

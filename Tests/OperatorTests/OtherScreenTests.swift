@@ -15,7 +15,24 @@ struct OtherScreenTests {
           ("waiters", .integer(2)),
         ])
       ]))
-    #expect(text.split(separator: "\n").last?.split(separator: " ") == ["l", "7", "33", "-", "2"])
+    let cells = text.split(separator: "\n").last?.split(separator: " ")
+    #expect(cells == ["l", "-", "-", "7", "33", "-", "-", "-", "2"])
+  }
+
+  @Test func locksNameTheAppTheUserAndTheRoutes() {
+    let text = Locks.text(
+      .array([
+        .fields([
+          ("lock", .text("l")), ("pid", .integer(7)), ("waiters", .integer(2)),
+          ("namespace", .text("shop")), ("user", .text("ann\u{1B}[2J")),
+          ("route", .text("GET /export")), ("age", .integer(3000)),
+          ("waiting-routes", .array([.text("GET /a"), .text("POST /b")])),
+        ])
+      ]))
+    for part in ["shop", "ann", "GET /export", "2 (GET /a, POST /b)"] {
+      #expect(text.contains(part))
+    }
+    #expect(!text.contains("\u{1B}"))
   }
 
   @Test func topShowsRates() {

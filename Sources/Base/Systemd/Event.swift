@@ -114,6 +114,10 @@ package enum Event: String, Sendable, CaseIterable {
   case accessRefused = "b0c1b6bd6c0346c4a0f47e5a9c3cbb3c"
   /// An administrator revoked all sessions of all users.
   case everybodyLoggedOut = "30ea0f9d17b1438cae86b73b0fd9223e"
+  /// Sessions of one user were revoked or evicted.
+  case sessionsRevoked = "3f48b1c88387abba62b6883804f72752"
+  /// A request was refused because another one held its session's lock.
+  case sessionBusy = "0685b22d354b565d03e4636e5dc5cf47"
   /// A session was used from an address that it is not bound to.
   case bindingMismatch = "7f1713fcee1b4562832db3f4706447aa"
   /// Revocations could not be saved to the state directory, which preserves them across restarts.
@@ -155,7 +159,8 @@ extension Event {
       .nameUnresolved, .metricsUnavailable, .poolExhausted, .clientRefused, .passwordRefused,
       .accessRefused, .everybodyLoggedOut, .bindingMismatch, .stoodStill, .eventsDropped:
       .warning
-    case .configurationWarning, .replicaNotRepointed, .switchoverNotStarted, .nodeSpeedChanged:
+    case .configurationWarning, .replicaNotRepointed, .switchoverNotStarted, .nodeSpeedChanged,
+      .sessionBusy:
       .warning
     case .masterSwitched, .masterReachable, .masterUp, .drillStarted, .failoverStarted,
       .failoverHastened, .writesFenced, .writesUnfenced, .cutOverComplete, .outageOver,
@@ -163,7 +168,9 @@ extension Event {
       .masterAccepts, .databaseBack, .subscribersMoved, .denialsSaved, .socketBack,
       .configurationReloaded, .started, .draining, .replicaRepointed, .switchoverStarted:
       .notice
-    case .generationConfirmed, .sentinelBack, .sentinelSetChanged, .replicaChanged, .stopped: .info
+    case .generationConfirmed, .sentinelBack, .sentinelSetChanged, .replicaChanged, .stopped,
+      .sessionsRevoked:
+      .info
     }
   }
 

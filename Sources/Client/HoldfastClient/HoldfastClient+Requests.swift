@@ -16,9 +16,11 @@ extension HoldfastClient {
     let exemptKeys: [String]
     let lockWait: Duration
     let route: String
-    /// Receives the daemon's error about a key that another request has changed too.
-    let report: @Sendable (String) -> Void
+    let report: Report
   }
+
+  /// Receives the daemon's `LOCKBUSY`, whose text ``HoldfastError`` does not keep.
+  typealias Report = @Sendable (String) -> Void
 
   private static let turnWait = Duration.seconds(5)
 
@@ -26,28 +28,32 @@ extension HoldfastClient {
     try await open(waiting: Self.turnWait) { wait in
       var words = Words("SESSION.GET", id.text, "REASON", "SLIDE", Self.slideSeconds, "TURN", route)
       words.add("IP", address)
-      words.add("NOWAIT", if: wait == .zero)
+      words.add("NOWAIT", if: wait == nil)
       return words
     }
   }
 
-  func open(_ id: SessionID, address: String?, lockingFor ttl: Duration, wait: Duration)
-    async throws -> Opened
-  {
+  /// - Parameter label: The route as operators may see it.
+  func open(
+    _ id: SessionID, address: String?, lockingFor ttl: Duration, wait: Duration, label: String,
+    report: @escaping Report
+  ) async throws -> Opened {
     try await releasingIfCancelled(id, token: \.token) { [self] in
-      try await open(waiting: wait) { wait in
+      try await open(waiting: wait, report: report) { wait in
         var words = Words(
-          "SESSION.LOCK", id.text, "TTL", "\(ttl.milliseconds)", "WAIT", "\(wait.milliseconds)",
-          "NONCE", SessionID.random().text, "OPEN", "SLIDE", Self.slideSeconds)
+          "SESSION.LOCK", id.text, "TTL", "\(ttl.milliseconds)", "WAIT", Self.text(of: wait),
+          "ROUTE", label, "NONCE", SessionID.random().text, "OPEN", "SLIDE", Self.slideSeconds)
         words.add("IP", address)
         return words
       }
     }
   }
 
-  private func open(waiting wait: Duration, _ command: (Duration) -> Words) async throws -> Opened {
+  private func open(
+    waiting wait: Duration, report: Report = { _ in }, _ command: (Duration?) -> Words
+  ) async throws -> Opened {
     let reply = try await observed(command(wait).all) {
-      Self.endingProtection(try await send(waiting: wait, command))
+      Self.endingProtection(try await send(waiting: wait, report, command))
     }
     let fields = reply.fields(ReplyFields.opened)
     return Opened(
@@ -70,34 +76,40 @@ extension HoldfastClient {
     words.all += Words("CHECK", "LASTWINS", "[\(keys.joined(separator: ","))]").all
     words.add("ROUTE", check.route)
     _ = try await observed(words.all) {
-      let command = { (wait: Duration) in
+      let command = { (wait: Duration?) in
         var words = words
-        words.add("WAIT", "\(wait.milliseconds)")
+        words.add("WAIT", Self.text(of: wait))
         return words
       }
-      let reply: RESPValue
       do {
-        reply = try await send(waiting: check.lockWait, command)
+        return try await send(waiting: check.lockWait, check.report, command)
       } catch HoldfastError.connectionLost {
         // The nonce makes another attempt safe, and only its reply tells the outcome.
-        reply = try await send(waiting: check.lockWait, command)
+        return try await send(waiting: check.lockWait, check.report, command)
       }
-      if case .error(let text) = reply, text.contains(" changed the key ") { check.report(text) }
-      return reply
     }
+  }
+
+  private static func text(of wait: Duration?) -> String {
+    wait.map { "\($0.milliseconds)" } ?? "LATER"
   }
 
   /// Sends a command without a wait first, so that only a command that has to wait occupies one of
   /// the connections for waiters.
-  private func send(waiting wait: Duration, _ command: (Duration) -> Words) async throws
-    -> RESPValue
+  ///
+  /// - Parameter command: Gets nil for that first attempt.
+  private func send(waiting wait: Duration, _ report: Report, _ command: (Duration?) -> Words)
+    async throws -> RESPValue
   {
-    let reply = try await send(command(.zero).all, true)
-    guard wait > .zero, case .error(let text) = reply,
+    var reply = try await send(command(wait > .zero ? nil : .zero).all, true)
+    if wait > .zero, case .error(let text) = reply,
       ["the lock is held", "another request has the turn"].contains(where: {
         text.hasPrefix("\(ErrorWord.lockBusy) \($0)")
       })
-    else { return reply }
-    return try await send(command(wait).all, true, waiting: wait)
+    {
+      reply = try await send(command(wait).all, true, waiting: wait)
+    }
+    if case .error(let text) = reply, ErrorWord(of: text) == .lockBusy { report(text) }
+    return reply
   }
 }

@@ -103,6 +103,14 @@ struct ArgumentReader {
     try number(of: "WAIT", in: 0...3_600_000, unit: "milliseconds")
   }
 
+  /// Consumes `LATER` as the value of `WAIT`. It means no wait, from a client that repeats a
+  /// refused command with one. Such a refusal does not reach a visitor, so it is not reported.
+  mutating func later() -> Bool { keyword(["LATER"]) != nil }
+
+  static func isLater(_ value: [UInt8]?) -> Bool {
+    value.map { String(decoding: $0, as: UTF8.self).uppercased() } == "LATER"
+  }
+
   mutating func route(of option: String) throws(CommandError) -> AppRoute {
     AppRoute(try value(of: option), in: request.namespace)
   }

@@ -219,6 +219,17 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// What a `SESSION.SET` with this reply says about its request.
   package func outcome(of reply: SessionReply) -> SaveOutcome { work.outcome(of: reply) }
 
+  /// What this reply means for the visitor, if an operator may be asked about it.
+  package func incident(in reply: SessionReply) -> SessionIncident? {
+    SessionIncident(command.kind, work, reply)
+  }
+
+  /// The user that a read has found, for the session's lock. Nil for a guest.
+  package func lockUser(in reply: SessionReply, _ keys: SessionKeys) -> LockUser? {
+    guard let user = reply.field("user")?.bulk, let target = work.target else { return nil }
+    return LockUser(name: LockName(keys.lock(target.stored)), user: user)
+  }
+
   /// Cleanup to run after the reply, which does not depend on it.
   package var remainder: SessionOperation? {
     work.remainder.map { SessionOperation(command, $0) }
@@ -284,4 +295,6 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
 package enum SessionNote: Sendable, Equatable {
   /// A session was used outside its binding, or without `IP`. If enforced, the command was refused.
   case bindingMismatch(handle: String, address: String?, isEnforced: Bool)
+  /// The process ID is the client's, or 0 if unknown.
+  case incident(SessionIncident, pid: Int32)
 }

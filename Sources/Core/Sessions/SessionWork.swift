@@ -41,6 +41,10 @@ protocol SessionWork: Sendable {
   var lockRelease: LockRelease? { get }
   var turnOption: TurnOption? { get }
   func outcome(of reply: SessionReply) -> SaveOutcome
+  /// The stored form of the user whom its ``SessionIncident`` concerns. The user's ID may be empty.
+  var subject: [UInt8]? { get }
+  /// The option `WAIT LATER`.
+  var isRepeatedIfLocked: Bool { get }
 }
 
 extension SessionWork {
@@ -69,6 +73,8 @@ extension SessionWork {
   var remainder: (any SessionWork)? { nil }
   var lockRelease: LockRelease? { nil }
   var turnOption: TurnOption? { nil }
+  var subject: [UInt8]? { nil }
+  var isRepeatedIfLocked: Bool { false }
   func outcome(of reply: SessionReply) -> SaveOutcome {
     SaveOutcome(writingRoute: nil, turnEnd: nil)
   }

@@ -253,8 +253,13 @@ package final class Gateway: Sendable {
     return try await worker.eventLoop.flatSubmit { worker.value.askItself(words) }.get()
   }
 
-  /// Counts of locks granted, refused and released since startup.
+  /// Counts of locks granted and released since startup.
   package var lockStatistics: LockStatistics { shared.locks.statistics }
+
+  /// Some of the locks for which a client of this host waits.
+  package func contendedLocks(countMax: Int) -> [LockView] {
+    shared.locks.contended(countMax: countMax)
+  }
 
   /// Calls `answered` on each worker's event loop. A hung worker never calls it.
   package func checkLiveness(_ answered: @escaping @Sendable () -> Void) {

@@ -104,6 +104,7 @@ package struct RunningDaemon: Sendable {
     snapshot.links = try await gateway.upstreams()
     snapshot.failovers = gateway.refreshReports()
     snapshot.locks = gateway.lockStatistics
+    snapshot.contendedLocks = gateway.contendedLocks(countMax: SessionTables.locksMax)
     snapshot.refusedDatabases = refusedDatabases
     snapshot.unfinishedHandshakes = gateway.unfinishedHandshakes
     snapshot.troubles = currentTroubles

@@ -35,6 +35,7 @@ struct Snapshot: Sendable {
   var links: [UpstreamView] = []
   var failovers = FailoverReports()
   var locks = LockStatistics()
+  var contendedLocks: [LockView] = []
   /// Configured databases that Redis rejects, with its error.
   var refusedDatabases: [(number: Int, reason: String)] = []
   /// Failed handshakes on the TLS listener since startup.

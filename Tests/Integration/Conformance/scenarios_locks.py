@@ -28,7 +28,7 @@ def expect_busy(site, browser):
 
 def has_waiter(site):
     """Whether a request has begun to wait for the lock since the recorder was last emptied."""
-    if not any(command[0] == b"SESSION.LOCK" and command[command.index(b"WAIT") + 1] != b"0"
+    if not any(command[0] == b"SESSION.LOCK" and command[command.index(b"WAIT") + 1] not in (b"0", b"LATER")
                for command in site.recorder.commands):
         return False
     # The daemon reads the session when the command arrives. These round trips to Redis let that read finish.
@@ -53,6 +53,21 @@ def parallel_additions_lose_nothing(site):
     browser = site.logged_in(site.new_user(), locking_app(site))
     concurrently(*(functools.partial(browser.copy().do, ["append", "cart", str(item)]) for item in range(10)))
     expect(sorted(browser.get("cart")), list("0123456789"), "the cart")
+
+
+@scenario(daemon=True)
+def a_busy_session_names_its_user_and_routes(site):
+    user = site.new_user()
+    browser = impatient_visitor(site, ["login", user])
+    with ThreadPoolExecutor(1) as pool, site.paused(browser.copy(), [["user"]]):
+        expect_busy(site, browser)
+        waiting = queue(site, pool, browser.copy(route="/patient"), ["user"])
+        waits = [command[command.index(b"WAIT") + 1] for command in site.recorder.take() if b"OPEN" in command]
+        rows = [dict(zip(row[::2], row[1::2], strict=True)) for row in site.lab.ask("HOLDFAST.LOCKS")]
+    [row] = [row for row in rows if row[b"user"] == user.encode()]
+    expect([route[:3] for route in (row[b"route"], *row[b"waiting-routes"])], [b"GET"] * 2, "the routes' methods")
+    expect((results(waiting), b"0" in waits), ([user], False), "the result, and an attempt that counts as a refusal")
+    topology.wait_until("the holder and the route in the log", lambda: " ms ago. Route: GET" in browser.app.log(), 10.0)
 
 
 @scenario(daemon=True)

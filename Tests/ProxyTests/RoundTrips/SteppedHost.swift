@@ -123,6 +123,15 @@ final class SteppedHost {
     announce()
   }
 
+  /// Cuts off all masters. Requests then wait for ``failOver(_:)``.
+  func loseMasters() {
+    for shard in shards {
+      rig.masters[shard.server.port] = nil
+      rig.cut(shard.server)
+    }
+    announce(isServing: false)
+  }
+
   private func runLocally() {
     for _ in 0..<4 {
       rig.endIteration()
@@ -130,9 +139,13 @@ final class SteppedHost {
     }
   }
 
-  private func announce() {
-    for shard in shards { rig.masters[shard.server.port] = shard.server }
-    let views = shards.map { $0.view(isCluster: mode == .cluster, at: rig.now) }
+  private func announce(isServing: Bool = true) {
+    for shard in shards where isServing { rig.masters[shard.server.port] = shard.server }
+    let views = shards.map { shard in
+      var view = shard.view(isCluster: mode == .cluster, at: rig.now)
+      if !isServing { view.state = .waiting(reason: "the master is down") }
+      return view
+    }
     if mode == .cluster {
       let view = ClusterView(shards: views, slots: slots)
       rig.worker.clusterChanged(view, nowMilliseconds: rig.now)

@@ -161,7 +161,7 @@ import Testing
   @Test func grantsNoLockWithoutVerifiedMaster() {
     var rig = LockRig(isVerified: false)
     rig.send(1, lock)
-    #expect(rig.last(1) == "NOMASTER" && rig.table.statistics.noMaster == 1)
+    #expect(rig.last(1) == "NOMASTER")
     rig.send(2, lock + " WAIT 1000")
     rig.send(3, lock + " WAIT 100")
     rig.advance(500)

@@ -87,7 +87,8 @@ extension WebSession {
       policy == nil
       ? try await client.open(id, address: address, takingTurnOf: route.name)
       : try await client.open(
-        id, address: address, lockingFor: settings.lockTimeout, wait: lockWait)
+        id, address: address, lockingFor: settings.lockTimeout, wait: lockWait,
+        label: route.label, report: report)
     lock = opened.token.map { (id, $0, isExclusive: policy != nil) }
     hasFormerData = opened.isFormer
     return opened.session

@@ -120,15 +120,20 @@ extension WebSession {
     guard let client else { return try await writeToOtherStore(stored) }
     let check = HoldfastClient.Check(
       exemptKeys: SessionValues.reservedKeys + settings.lastWriteWins, lockWait: lockWait,
-      route: route.name, report: { [log, route] in log(Self.advice($0, route)) })
+      route: route.name, report: report)
     try await client.save(
       stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
       token: lock?.token, check: isChecked ? check : nil)
     lock = nil
   }
 
-  private static func advice(_ conflict: String, _ route: Route) -> String {
-    "\(conflict). Route: \(route.label). Lock the route, or list the key in lastWriteWins."
+  /// Logs why the request fails with ``HoldfastError/lockBusy(remainingMilliseconds:)``.
+  var report: HoldfastClient.Report {
+    { [log, route] cause in
+      let isConflict = cause.contains(" changed the key ")
+      let advice = isConflict ? " Lock the route, or list the key in lastWriteWins." : ""
+      log("\(cause). Route: \(route.label).\(advice)")
+    }
   }
 
   /// Does the daemon's check here, except that a refreshed time counts as a change.
@@ -148,8 +153,7 @@ extension WebSession {
         }
         let keys = values.conflictingKeys(with: data, base: stored.base)
         if let key = keys.first(where: { !settings.lastWriteWins.contains($0) }) {
-          log(
-            Self.advice("Another request has also changed the key \(key.debugDescription)", route))
+          report("Another request has also changed the key \(key.debugDescription)")
           throw busy
         }
         data.apply(from: stored.base.object, to: values.object)

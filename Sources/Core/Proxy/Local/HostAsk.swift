@@ -19,6 +19,8 @@ package struct HostAsk: Sendable, Equatable {
   package var isExecuted = false
   /// Set instead of ``arguments`` to take or end a turn.
   package var turn: TurnRequest?
+  /// Set instead of ``arguments`` to name a lock's user. There is no answer.
+  package var user: LockUser?
 }
 
 extension LockTable {
@@ -27,6 +29,7 @@ extension LockTable {
     _ ask: HostAsk, of client: LockClient, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {
+    if let user = ask.user { return note(user) }
     if let turn = ask.turn { return execute(turn, of: client, nowMilliseconds: now) }
     execute(
       ask.arguments, of: client, isExecuted: ask.isExecuted, nowMilliseconds: now, random: &random)

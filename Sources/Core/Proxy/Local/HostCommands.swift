@@ -42,6 +42,7 @@ struct HostCommands: WorkerComponent {
     switch question {
     case .lock(let arguments): (ask.arguments, client.hasLocks) = (arguments, true)
     case .turn(let turn): ask.turn = turn
+    case .user(let user): ask.user = user
     }
     context.outbox.append(.lock(ask))
   }

@@ -74,6 +74,8 @@ final class SessionRun {
   @Rare var readAhead: ReadAhead?
   /// For a command that opens a session, its progress.
   @Rare var opening: SessionOpening?
+  /// For a command that opens a session with its lock, the user that the read has found.
+  @Rare var lockUser: LockUser?
   /// The reply to a `SESSION.SET` or an opening, while the host releases the lock.
   @Rare var savedReply: SessionReply?
   /// In a cluster: the shards that have answered the command's calls.

@@ -14,6 +14,7 @@ extension SessionRunner {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
+      if let incident = operation.incident(in: answer) { report(incident, of: client) }
       if operation.command.kind == .set { noteSave(operation.outcome(of: answer), of: client) }
       if case .value = answer, let release = operation.lockRelease {
         run.savedReply = answer
@@ -49,9 +50,7 @@ extension SessionRunner {
       }
     case .asked(let isSilent):
       let reply = run.savedReply ?? reply(toLock: run, answer, client.version)
-      if case .error(let text) = reply, ErrorWord(of: text) == .noMaster {
-        route(client).meter.noMaster()
-      }
+      if case .error(let text) = reply { noteRefusal(reply, ErrorWord(of: text), run, of: client) }
       if !isSilent { reply.write(into: &bytes, client.version) }
     case .readAhead(let readAhead): finish(readAhead, run, answer)
     case .part(let part):
@@ -77,16 +76,6 @@ extension SessionRunner {
       context.host.rememberLogout(logout, operation.command.isRevocation)
     }
     if let remainder = operation.remainder { backlog.queueCleanup(remainder) }
-  }
-
-  /// Logs at most one event per session every ten seconds.
-  private func log(_ note: SessionNote) {
-    switch note {
-    case .bindingMismatch(let handle, _, _):
-      context.meter.mismatchedBinding()
-      guard let leftOut = context.meter.notes.admits(session: handle, at: now) else { return }
-      context.outbox.append(.sessionNote(note, leftOut: leftOut))
-    }
   }
 
   /// Retries a revocation until a replica has it. If too many are pending, the oldest is dropped.

@@ -51,6 +51,10 @@ extension SessionRunner {
     guard let client = clients[read.client], client.sessionRuns[read.position] === run else {
       return
     }
+    if run.lockUser == nil, run.opening?.isForLock == true {
+      run.lockUser = run.opening?.read.lockUser(in: reply, backlog.context.keys)
+      if let user = run.lockUser { hostCommands.ask(.user(user), of: client, read.position) }
+    }
     carryOut(run.opening?.readFinished(reply, at: moment), client, read.position, run)
   }
 

@@ -30,6 +30,11 @@ struct Meter {
   mutating func denied() { counts.denied += 1 }
   mutating func refusedCommand() { counts.refusedCommands += 1 }
   mutating func mismatchedBinding() { counts.bindingMismatches += 1 }
+  mutating func noticed(_ incident: SessionIncident) { counts.incidents.add(incident) }
+
+  mutating func refusedLock(isBusy: Bool) {
+    if isBusy { counts.busyLocks += 1 } else { counts.locksWithoutMaster += 1 }
+  }
 
   /// Keeps the reply count of a client that is being removed.
   mutating func removed(_ client: Client) {

@@ -48,6 +48,11 @@ package struct WorkerStatistics: Sendable, Equatable {
   package var refusedClients: UInt64 = 0
   /// Uses of sessions from addresses that they are not bound to.
   package var bindingMismatches: UInt64 = 0
+  /// Lock requests that were finally answered `LOCKBUSY`.
+  package var busyLocks: UInt64 = 0
+  /// Lock requests that were finally answered `NOMASTER`.
+  package var locksWithoutMaster: UInt64 = 0
+  package var incidents = IncidentCounts()
   /// Wrong passwords given.
   package var wrongPasswords: UInt64 = 0
   /// Longest wait of a request so far, in milliseconds.
@@ -118,6 +123,9 @@ package struct WorkerStatistics: Sendable, Equatable {
     left.linkLosses += right.linkLosses
     left.refusedClients += right.refusedClients
     left.bindingMismatches += right.bindingMismatches
+    left.busyLocks += right.busyLocks
+    left.locksWithoutMaster += right.locksWithoutMaster
+    left.incidents += right.incidents
     left.wrongPasswords += right.wrongPasswords
     left.longestWaitMilliseconds = max(left.longestWaitMilliseconds, right.longestWaitMilliseconds)
     left.trouble = [left.trouble, right.trouble].compactMap { $0 }

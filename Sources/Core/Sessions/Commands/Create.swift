@@ -78,6 +78,7 @@ struct SessionCreate: Procedure {
   /// The option `IFNOTREVOKED`.
   private let checksLogouts: Bool
   private var data: StoredData?
+  var subject: [UInt8]? { options.user }
   private var idleMilliseconds: Int64
   private var lifeMilliseconds: Int64
   private var clock: RedisClock?

@@ -28,6 +28,7 @@ struct SessionDestroy: Procedure {
   }
 
   /// Nil once this command has revoked the session, so that other pending revocations are ignored.
+  var subject: [UInt8]? { followed.namespace.stored(user: []) }
   var target: SessionTarget? { count == 0 ? followed : nil }
 
   mutating func begin() -> SessionStep {

@@ -36,6 +36,7 @@ struct SessionKill: Procedure {
     self.handle = handle
   }
 
+  var subject: [UInt8]? { user }
   var confirmsEarlierRevocations: Bool { !isFound }
 
   mutating func begin() -> SessionStep {

@@ -65,6 +65,8 @@ struct UserLogout: Procedure {
     self.skipsWait = skipsWait
   }
 
+  var subject: [UInt8]? { user }
+
   var remainder: (any SessionWork)? {
     left > 0 ? IndexCleanup(flow: Flow(context), user: user) : nil
   }

@@ -95,6 +95,7 @@ struct SessionRegenerate: Procedure {
 
   private static let triesMax = 32
 
+  var subject: [UInt8]? { request.options.user }
   var flow: Flow<Self>
   private var followed: SessionTarget
   private var new: SessionTarget

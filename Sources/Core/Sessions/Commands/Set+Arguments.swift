@@ -10,6 +10,8 @@ extension SessionSet {
     var turn: TurnToken?
     /// How long a change waits for another request's lock. Nil if it ignores the lock.
     var waitMilliseconds: Int64?
+    /// The client repeats the save with a wait if the session is locked.
+    var waitsLater = false
     var isDryRun = false
   }
 }
@@ -37,7 +39,9 @@ extension SessionContext {
       case "DRYRUN": parallel.isDryRun = true
       case "NONCE": saveID = try reader.nonce()
       case "ROUTE": parallel.route = try reader.route(of: option)
-      case "WAIT": parallel.waitMilliseconds = try reader.wait()
+      case "WAIT":
+        parallel.waitsLater = reader.later()
+        parallel.waitMilliseconds = parallel.waitsLater ? 0 : try reader.wait()
       default:
         throw reader.unknown(
           "VERSION, TOKEN, KEEPTTL, MERGE, UNLOCK, CHECK, LASTWINS, DRYRUN, NONCE, ROUTE, WAIT")

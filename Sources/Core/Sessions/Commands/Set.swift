@@ -106,6 +106,8 @@ struct SessionSet: Procedure {
     return SaveOutcome(writingRoute: isChange ? parallel.route : nil, turnEnd: end)
   }
 
+  var subject: [UInt8]? { followed.namespace.stored(user: []) }
+  var isRepeatedIfLocked: Bool { parallel.waitsLater }
   var version: Int64? { required?.number }
   var target: SessionTarget? { followed }
   var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }

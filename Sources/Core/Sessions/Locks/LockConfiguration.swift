@@ -131,10 +131,6 @@ package struct LockStatistics: Sendable, Equatable {
   package var granted: UInt64 = 0
   /// Locks granted by a direct handover between two clients of this host.
   package var handedOver: UInt64 = 0
-  /// Requests that were refused or timed out.
-  package var busy: UInt64 = 0
-  /// Refused because no master was verified.
-  package var noMaster: UInt64 = 0
   /// Locks released because their owner exited.
   package var freedByDeath: UInt64 = 0
   /// The wait times of granted requests.
@@ -142,18 +138,4 @@ package struct LockStatistics: Sendable, Equatable {
 
   /// All zero.
   package init() {}
-}
-
-/// A lock as shown to an operator.
-package struct LockView: Sendable, Equatable {
-  /// Identifies the lock without revealing the session id.
-  package var handle: String
-  /// The holder's process ID, or 0 if unknown. Nil if another host holds the lock.
-  package var pid: Int32?
-  /// The holder's user.
-  package var uid: UInt32?
-  /// The remaining TTL as far as this host knows. Nil if unknown or not held.
-  package var ttlMilliseconds: Int64?
-  /// Clients of this host that wait for it.
-  package var waiters: Int
 }

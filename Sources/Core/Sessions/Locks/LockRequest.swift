@@ -12,6 +12,8 @@ enum LockRequest: Equatable {
     var renewalMilliseconds: Int64 = 0
     /// The random part of the token, if the client has chosen it.
     var nonce: [UInt8]?
+    /// What operators see as the holder or waiter.
+    var route: String?
   }
 
   case acquire(Acquire)
@@ -74,6 +76,7 @@ enum LockRequest: Equatable {
         acquire.ttlMilliseconds = try reader.number(
           of: option, in: 1...configuration.ttlMillisecondsMax, unit: "milliseconds")
       case "WAIT":
+        if reader.later() { continue }
         acquire.waitMilliseconds = try reader.number(
           of: option, in: 0...configuration.waitMillisecondsMax, unit: "milliseconds")
       case "RETRIES":
@@ -87,7 +90,8 @@ enum LockRequest: Equatable {
         acquire.renewalMilliseconds = try reader.number(
           of: option, in: 0...3_600_000, unit: "milliseconds")
       case "NONCE": acquire.nonce = try reader.nonce()
-      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW, NONCE, GET, OPEN")
+      case "ROUTE": acquire.route = SessionIncident.label(try reader.value(of: option))
+      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW, NONCE, ROUTE, GET, OPEN")
       }
     }
     return acquire

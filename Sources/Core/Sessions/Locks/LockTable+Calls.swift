@@ -152,7 +152,8 @@ extension LockTable {
       trustedUntilMilliseconds: now + Self.trustMilliseconds,
       renewal: Renewal(
         ttlMilliseconds: waiter.ttlMilliseconds,
-        untilMilliseconds: now + waiter.renewalMilliseconds, after: now))
+        untilMilliseconds: now + waiter.renewalMilliseconds, after: now),
+      route: waiter.route, grantedMilliseconds: now)
     var fields: [SessionReply.Field] = [
       .init("token", .bulk(token)), .init("fencing", .integer(number)),
     ]
@@ -168,7 +169,6 @@ extension LockTable {
     guard waiter.deadlineMilliseconds <= now else { return requeue(&entry, waiter) }
     guard mayGrant(entry) else { return refuse(waiter, entry, now) }
     guard !waiter.hasHadExtraAttempt else {
-      statistics.noMaster += 1
       let text = "\(ErrorWord.noMaster) Redis took more than half of the lock's TTL to grant it"
       return answer(waiter.client, .error("\(text); try again later, or raise the TTL"))
     }

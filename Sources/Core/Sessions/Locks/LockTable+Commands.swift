@@ -55,20 +55,6 @@ extension LockTable {
 
   private static let listing = "HOLDFAST.LOCKS"
 
-  /// The reply to `HOLDFAST.LOCKS`, which reveals no session id.
-  private func list(_ now: Int64) -> SessionReply {
-    let rows = views(nowMilliseconds: now).sorted { $0.handle < $1.handle }.map { view in
-      RESPValue.map(
-        [
-          ("lock", .text(view.handle)), ("pid", view.pid.map { .integer(Int64($0)) } ?? .null),
-          ("uid", view.uid.map { .integer(Int64($0)) } ?? .null),
-          ("ttl", view.ttlMilliseconds.map { .integer($0) } ?? .null),
-          ("waiters", .integer(Int64(view.waiters))),
-        ].map { RESPValue.Pair(key: .text($0.0), value: $0.1) })
-    }
-    return .value(.array(rows))
-  }
-
   private mutating func lock(
     _ wanted: LockRequest.Acquire, _ client: LockClient, _ now: Int64,
     _ random: inout some RandomNumberGenerator
@@ -95,7 +81,6 @@ extension LockTable {
     if wanted.waitMilliseconds > 0,
       let left = ownLock(entry, client, until: now + wanted.waitMilliseconds, now)
     {
-      statistics.busy += 1
       return answer(
         client,
         .error(
@@ -108,7 +93,7 @@ extension LockTable {
       deadlineMilliseconds: now + wanted.waitMilliseconds,
       isImmediate: wanted.waitMilliseconds == 0 || isStopping,
       wantsToWait: wanted.waitMilliseconds > 0, attemptsLeft: max(1, wanted.retries),
-      renewalMilliseconds: wanted.renewalMilliseconds)
+      renewalMilliseconds: wanted.renewalMilliseconds, route: wanted.route)
     if entry.mayRelease(tokenOf: waiter) { waiter.secret = Hexadecimal.random(bytes: 16, &random) }
     entry.isShardDown = isShardDown(wanted.name.key)
     entry.distrustHolderIfDue(now)

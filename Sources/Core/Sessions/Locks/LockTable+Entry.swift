@@ -13,6 +13,9 @@ extension LockTable {
     /// When ``isExternal`` begins to apply. The token may have been released through another host.
     var trustedUntilMilliseconds = Int64.max
     var renewal: Renewal?
+    var route: String?
+    /// Nil unless this table granted the lock.
+    var grantedMilliseconds: Int64?
 
     /// Whether the lock ends when this owner is gone. A connection's lock also ends with its
     /// process, because a child process can keep the connection open.
@@ -52,6 +55,7 @@ extension LockTable {
     let wantsToWait: Bool
     var attemptsLeft: Int64
     var renewalMilliseconds: Int64 = 0
+    var route: String?
     var hasHadExtraAttempt = false
 
     func owns(_ token: [UInt8]?) -> Bool {
@@ -106,6 +110,8 @@ extension LockTable {
   struct Entry {
     /// In a cluster: whether the lock's shard has no verified master.
     var isShardDown = false
+    /// The session's user, for operators.
+    var user: [UInt8]?
     var holder: Holder?
     var waiters: [Waiter] = []
     var tasks: [Task] = []

@@ -12,7 +12,7 @@ package struct LockTable: Sendable {
   private(set) var keys: SessionKeys
   var entries: [LockName: Entry] = [:]
   /// The locks that have waiters, tasks or a call in flight. Only they depend on the master.
-  private var active: Set<LockName> = []
+  private(set) var active: Set<LockName> = []
   /// The locks that this host holds, by token. A regenerated session's lock has two names.
   var namesByToken: [[UInt8]: LockName] = [:]
   /// This host's consecutive grants of each lock. An idle lock has no entry to count in.
@@ -211,17 +211,6 @@ package struct LockTable: Sendable {
     entries[name]?.owners.removeAll { $0 == owner }
   }
 
-  /// All locks that this host holds or waits for.
-  package func views(nowMilliseconds now: Int64) -> [LockView] {
-    entries.map { name, entry in
-      LockView(
-        handle: String(IndexMember.handle(of: name.key).prefix(8)), pid: entry.holder?.client.pid,
-        uid: entry.holder?.client.uid,
-        ttlMilliseconds: entry.heldUntilMilliseconds.map { max(0, $0 - now) },
-        waiters: entry.waiters.count)
-    }
-  }
-
   /// Starts a lock's next call, if it has work to do and no call in flight.
   mutating func advance(
     _ name: LockName, _ now: Int64, _ random: inout some RandomNumberGenerator
@@ -318,7 +307,6 @@ package struct LockTable: Sendable {
 
   mutating func refuse(_ waiter: Waiter, _ entry: Entry, _ now: Int64) {
     let reply = refusal(entry, now)
-    if mayGrant(entry) { statistics.busy += 1 } else { statistics.noMaster += 1 }
     if isStopping, waiter.wantsToWait {
       let client = waiter.client
       actions.append(
@@ -341,7 +329,10 @@ package struct LockTable: Sendable {
       isStopping
       ? "and holdfastd is shutting down; try again later"
       : until > now ? "for another \(until - now) ms unless it is released" : "by another client"
-    return .error("\(ErrorWord.lockBusy) the lock is held \(left)")
+    let age = entry.holder?.grantedMilliseconds.map { now - $0 } ?? 0
+    let holder = entry.holder?.route.map { "; \($0) took it \(age) ms ago" } ?? ""
+    return .error(
+      "\(ErrorWord.lockBusy) the lock is held \(left)\(isStopping || until <= now ? "" : holder)")
   }
 
   mutating func answer(_ client: LockClient, _ reply: SessionReply) {

@@ -12,6 +12,7 @@ package struct SessionOpening: Sendable {
   package enum Question: Sendable, Equatable {
     case lock([[UInt8]])
     case turn(TurnRequest)
+    case user(LockUser)
   }
 
   package enum Action: Sendable, Equatable {
@@ -89,6 +90,8 @@ package struct SessionOpening: Sendable {
       end: request(.end(savedVersion: nil)))
     (self.read, asked, readBegan, failoverMilliseconds) = (read, now, now, 0)
   }
+
+  package var isForLock: Bool { if case .lock = claim { true } else { false } }
 
   package var firstActions: [Action] {
     switch claim {

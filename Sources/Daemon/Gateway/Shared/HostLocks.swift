@@ -42,6 +42,8 @@ final class HostLocks: Sendable {
   /// - Parameter isInherited: Whether the process that opened the connection has exited and another
   ///   process is using it.
   func ask(_ ask: HostAsk, isInherited: Bool, from index: Int) {
+    // This changes no deadline, so no worker needs to wake up.
+    if let user = ask.user { return state.withLockedValue { $0.table.note(user) } }
     var client = Self.client(ask.client, ask.peer, at: ask.position, from: index)
     client.isInherited = isInherited || Self.isGone(client)
     change(near: index) { table, now, random in
@@ -195,6 +197,12 @@ final class HostLocks: Sendable {
   }
 
   var statistics: LockStatistics { state.withLockedValue { $0.table.statistics } }
+
+  func contended(countMax: Int) -> [LockView] {
+    state.withLockedValue {
+      $0.table.contendedViews(countMax: countMax, nowMilliseconds: Self.nowMilliseconds)
+    }
+  }
 
   // MARK: Actions
 

@@ -173,8 +173,8 @@ extension Snapshot {
   private var lockCounts: RESPValue {
     .fields(
       [
-        ("granted", locks.granted), ("handed-over", locks.handedOver), ("busy", locks.busy),
-        ("nomaster", locks.noMaster), ("freed-by-death", locks.freedByDeath),
+        ("granted", locks.granted), ("handed-over", locks.handedOver), ("busy", counts.busyLocks),
+        ("nomaster", counts.locksWithoutMaster), ("freed-by-death", locks.freedByDeath),
       ].map { ($0.0, .integer(Int64(clamping: $0.1))) })
   }
 }

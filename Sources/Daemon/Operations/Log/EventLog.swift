@@ -20,6 +20,11 @@ package final class EventLog: Sendable {
   }
 
   static let entriesMax = 1000
+  /// Visitors cause these events all day, and must not push a failover's events out of the ring.
+  private static let visitorsEvents: Set<Event> = [
+    .sessionsRevoked, .sessionBusy, .bindingMismatch,
+  ]
+  static let visitorsEntriesMax = 500
 
   private struct State {
     var entries: [Entry] = []
@@ -43,13 +48,13 @@ package final class EventLog: Sendable {
 
   /// Logs an event; callable from any thread. Other threads wait only while the event is queued.
   package func post(_ event: JournalEvent) {
+    post(event, atUptimeMilliseconds: HostClock.uptimeMilliseconds)
+  }
+
+  func post(_ event: JournalEvent, atUptimeMilliseconds now: Int64) {
     state.withLock { state in
       state.counts[event.kind, default: 0] += 1
-      guard
-        let leftOut = state.limiter.admit(event.kind, nowMilliseconds: HostClock.uptimeMilliseconds)
-      else {
-        return
-      }
+      guard let leftOut = state.limiter.admit(event.kind, nowMilliseconds: now) else { return }
       var event = event
       if leftOut > 0 {
         event.message += " (\(counted(leftOut, "similar event")) suppressed)"
@@ -60,7 +65,12 @@ package final class EventLog: Sendable {
       let entry = Entry(
         id: state.nextID, timeMilliseconds: HostClock.wallMilliseconds, event: event)
       state.nextID += 1
-      if state.entries.count == Self.entriesMax { state.entries.removeFirst() }
+      if state.entries.count == Self.entriesMax {
+        let visitors = state.entries.indices.filter {
+          Self.visitorsEvents.contains(state.entries[$0].event.kind)
+        }
+        state.entries.remove(at: visitors.count >= Self.visitorsEntriesMax ? visitors[0] : 0)
+      }
       state.entries.append(entry)
       state.push?(.push([.text("holdfast.event"), entry.value]))
     }

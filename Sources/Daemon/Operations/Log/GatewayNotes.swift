@@ -2,7 +2,6 @@
 import Failover
 import Gateway
 import Proxy
-import Sessions
 import Systemd
 import Wording
 
@@ -10,17 +9,7 @@ extension JournalEvent {
   /// The log entry for a note of the data plane.
   package init(_ note: GatewayNote) {
     switch note {
-    case .session(.bindingMismatch(let handle, let address, let isEnforced), let leftOut):
-      let from =
-        address.map { "from \($0), outside its bound address range" }
-        ?? "without a client address, although it is bound to one"
-      let more = leftOut > 0 ? " (\(counted(leftOut, "similar event")) suppressed)" : ""
-      self.init(
-        .bindingMismatch,
-        "session \(handle) was used \(from); "
-          + (isEnforced ? "request rejected" : "request allowed because the binding is report-only")
-          + more,
-        fields: [("HOLDFAST_SESSION", handle), ("HOLDFAST_ADDRESS", address ?? "")])
+    case .session(let note, let leftOut): self.init(note, leftOut: leftOut)
     case .worker(let note): self.init(note)
     case .links(let note): self.init(note)
     case .handshakesUnfinished(let count):

@@ -393,6 +393,13 @@ extension Metric {
     ) { UInt64($0.failovers.lossyCount) },
   ]
 
+  private static func samples(_ counts: IncidentCounts, ofRefusals: Bool) -> [Sample] {
+    let kinds = SessionIncident.Kind.allCases.filter { $0.isRefusal == ofRefusals }
+    return counts.namespaces.flatMap { name in
+      kinds.map { Sample(counts[name, $0], ("namespace", name), ("reason", $0.rawValue)) }
+    }
+  }
+
   private static let sessions: [Metric] = [
     Metric(
       name: "holdfast_sessions_created_total", kind: .counter,
@@ -415,10 +422,20 @@ extension Metric {
     Metric(
       name: "holdfast_locks_total", kind: .counter, help: "Lock requests by outcome."
     ) { snapshot in
-      let locks = snapshot.locks
-      return [("granted", locks.granted), ("busy", locks.busy), ("nomaster", locks.noMaster)]
-        .map { Sample($1, ("outcome", $0)) }
+      let (granted, counts) = (snapshot.locks.granted, snapshot.counts)
+      return [
+        ("granted", granted), ("busy", counts.busyLocks), ("nomaster", counts.locksWithoutMaster),
+      ].map { Sample($1, ("outcome", $0)) }
     },
+    Metric(
+      name: "holdfast_sessions_busy_total", kind: .counter,
+      help: "Requests refused because of another request: an expired wait for the lock, a "
+        + "conflicting change, or a new ID."
+    ) { samples($0.counts.incidents, ofRefusals: true) },
+    Metric(
+      name: "holdfast_sessions_ended_total", kind: .counter,
+      help: "Sessions that a command through this host has ended. Expiry is not counted."
+    ) { samples($0.counts.incidents, ofRefusals: false) },
     .counter(
       "holdfast_locks_handed_over_total",
       "Locks passed directly to a waiting client on this host when released."

@@ -74,6 +74,7 @@ extension StatusPage {
     table{width:100%;border-collapse:collapse}td,th{padding:.3rem 1rem .3rem 0;text-align:left}
     thead th{color:var(--dim);font-weight:400}tbody tr{border-top:1px solid var(--rule)}
     .charts.wide{grid-template-columns:1fr 1fr}h2 .dim{font-weight:400;margin-left:.4rem}
+    .sessions td{overflow-wrap:anywhere}
     .shards{table-layout:fixed}.shards td,.shards th{vertical-align:baseline}
     .shards thead th:nth-child(1){width:3.8rem}.shards thead th:nth-child(2){width:9.5rem}
     .shards thead th:nth-child(3){width:17%}.shards thead th:nth-child(4){width:26%}
@@ -96,6 +97,7 @@ extension StatusPage {
     .topology{width:calc(100% + .8rem);margin-inline:-.4rem}
     .chart text{font-size:.7rem}.tick1,.tick2,.tick3{display:none}
     .waterfall{grid-template-columns:13.6rem 1fr;gap:.8rem;font-size:.8rem}
+    .sessions td{width:100%}.sessions td::before{content:attr(data-label) " ";color:var(--dim)}
     thead{display:none}tbody tr{display:flex;flex-wrap:wrap;padding:.4rem 0}
     tbody tr:first-child{border:0}td,th{padding:0 .6rem 0 0}td.state,td.dim{width:100%}}
     """

@@ -27,7 +27,7 @@ struct StatusPage {
       <title>\(health.headline) - \(snapshot.hostName) - Holdfast</title>
       <meta name="viewport" content="width=device-width,initial-scale=1">\(refresh)
       <style>\(Self.style)</style></head><body>\(header)<main>\(banner)\(currentState)
-      \(failovers)</main>\(footer)</body></html>
+      \(sessions)\(failovers)</main>\(footer)</body></html>
 
       """
   }
@@ -92,6 +92,10 @@ struct StatusPage {
       return #"<div class="card"><dt>\#(tile.name)</dt><dd>\#(value)</dd></div>"#
     }
     return #"<dl class="tiles">\#(items)</dl>"#
+  }
+
+  private var sessions: HTML {
+    SessionTables(locks: snapshot.contendedLocks, incidents: snapshot.counts.incidents).html
   }
 
   private var failovers: HTML {

@@ -47,9 +47,10 @@ class Locks {
     const willPoll = async () => { former ??= await this.#client.get(id, { ip: read.ip, notouch: true }); };
     const found = locks
       ? await this.#waiting(this.#wait(visit), (wait, channel) => (
-        this.#client.lock(id, { ttl: TTL_MILLISECONDS, wait, nonce: newNonce() }, read, channel)), willPoll)
+        this.#client.lock(id, { ttl: TTL_MILLISECONDS, wait, route: this.#label(visit), nonce: newNonce() }, read,
+          channel)), willPoll).catch((error) => this.#report(error, visit))
       : await this.#waiting(TURN_WAIT_MILLISECONDS, (wait, channel) => (
-        this.#client.get(id, { ...read, turn: visit.route, ...(wait ? { wait } : { nowait: true }) }, channel)),
+        this.#client.get(id, { ...read, turn: visit.route, ...(channel ? { wait } : { nowait: true }) }, channel)),
       willPoll)
         .catch((error) => ignoring('LOCKBUSY')(error) ?? this.#client.get(id, read));
     if (found === 'superseded' && typeof former === 'object') return { ...former, isFormer: true };
@@ -77,11 +78,7 @@ class Locks {
       return await this.#waiting(this.#wait(visit), (wait, channel) => (
         this.#client.set(id, data, { ...checked, wait }, true, channel)));
     } catch (error) {
-      if (hasCode(error, 'LOCKBUSY') && error.message.includes(' changed the key ')) {
-        this.#client.channel.log(`${error.message}. Route: ${visit?.label ?? 'unknown'}. `
-          + 'Lock the route, or list the key in the option lastWriteWins.');
-      }
-      throw error;
+      return this.#report(error, visit);
     }
   }
 
@@ -94,7 +91,20 @@ class Locks {
     const options = { version, token: visit?.lock?.token, route: visit?.route, nonce: newNonce() };
     if (!visit) return this.#client.set(id, data, options);
     return this.#waiting(this.#wait(visit), (wait, channel) => (
-      this.#client.set(id, data, { ...options, wait }, true, channel)));
+      this.#client.set(id, data, { ...options, wait }, true, channel))).catch((error) => this.#report(error, visit));
+  }
+
+  /**
+   * Logs why a request gets status 503, and rethrows the error.
+   * @type {(error: any, visit?: Visit) => never}
+   */
+  #report(error, visit) {
+    if (hasCode(error, 'LOCKBUSY')) {
+      const isConflict = error.message.includes(' changed the key ');
+      const advice = isConflict ? ' Lock the route, or list the key in the option lastWriteWins.' : '';
+      this.#client.channel.log(`${error.message}. Route: ${visit ? this.#label(visit) : 'unknown'}.${advice}`);
+    }
+    throw error;
   }
 
   /**
@@ -107,10 +117,17 @@ class Locks {
   }
 
   /** @type {(visit: Visit) => boolean | undefined} Undefined means that the request takes a turn. */
-  #locks({ lockPolicy, path }) {
-    // Express ignores the case of a path by default.
-    const isListed = this.#settings.lockPaths.some((each) => path.toLowerCase().startsWith(each.toLowerCase()));
-    return lockPolicy?.locks ?? (isListed || this.#settings.lock);
+  #locks(visit) { return visit.lockPolicy?.locks ?? (this.#listedPath(visit) !== undefined || this.#settings.lock); }
+
+  /** @param {Visit} visit Express ignores the case of a path by default. */
+  #listedPath({ path }) {
+    return this.#settings.lockPaths.find((each) => path.toLowerCase().startsWith(each.toLowerCase()));
+  }
+
+  /** @param {Visit} visit Before Express has routed the request, the entry of `lockPaths` names it. */
+  #label(visit) {
+    const listed = visit.request.route ? undefined : this.#listedPath(visit);
+    return listed ? `${visit.label} ${listed}` : visit.label;
   }
 
   /** @param {Visit} visit */
@@ -119,8 +136,8 @@ class Locks {
   /**
    * A wait would block the shared connection, so a command is repeated on a connection of its own if it has to wait.
    * Without one, as with the app's own client, it polls.
-   * @type {<T>(milliseconds: number, send: (wait: number, channel?: import('./channel').Channel) => Promise<T>,
-   *   willPoll?: () => Promise<void>) => Promise<T>}
+   * @type {<T>(milliseconds: number, send: (wait: number | 'LATER', channel?: import('./channel').Channel) =>
+   *   Promise<T>, willPoll?: () => Promise<void>) => Promise<T>}
    */
   async #waiting(milliseconds, send, willPoll) {
     const deadline = performance.now() + milliseconds;
@@ -129,12 +146,13 @@ class Locks {
     let channel;
     try {
       for (;;) {
+        const left = Math.ceil(deadline - performance.now());
+        const isLast = left <= (channel ? patience : 0);
         try {
-          const left = Math.min(Math.max(1, deadline - performance.now()), patience);
-          return await send(channel ? Math.ceil(left) : 0, channel);
+          return await send(channel ? Math.max(1, Math.min(left, Math.ceil(patience))) : isLast ? 0 : 'LATER', channel);
         } catch (error) {
           const isTaken = hasCode(error, 'LOCKBUSY') && IS_TAKEN.test(error.message);
-          if (!isTaken || performance.now() >= deadline) throw error;
+          if (!isTaken || isLast) throw error;
         }
         if (!channel && this.#channelCount < CHANNELS_MAX) {
           channel = this.#client.channel.dedicated();

@@ -6,9 +6,11 @@ declare(strict_types=1);
 
 namespace Holdfast;
 
+use Closure;
 use Holdfast\Backend\Backend;
 use Holdfast\Backend\Record;
 use Holdfast\Exception\HoldfastException;
+use Holdfast\Exception\SessionBusyException;
 use WeakMap;
 
 /**
@@ -88,8 +90,9 @@ final class SessionLock
         if ($this->locks === false || ($holder !== null && ($holder->isExclusive || !$this->locks))) {
             return $this->backend->get($id, $ip);
         }
+        $renewal = $this->isRenewed ? self::RENEWAL_SECONDS : 0;
         $record = $this->locks
-            ? $this->backend->lock($id, $ip, $this->waitSeconds, $this->isRenewed ? self::RENEWAL_SECONDS : 0)
+            ? $this->naming(fn () => $this->backend->lock($id, $ip, $this->waitSeconds, $renewal, $this->label))
             : $this->backend->takeTurn($id, $ip, $this->route ?? '');
         if ($record instanceof Record && $record->token !== null) {
             [$this->token, $this->id, $this->isExclusive] = [$record->token, $id, (bool) $this->locks];
@@ -107,7 +110,18 @@ final class SessionLock
     {
         $waits = $isChange && ($this->token !== null || !$this->isExclusive($id));
         [$route, $wait] = [$isChange ? $this->route : null, $waits ? $this->waitSeconds : null];
-        return $this->backend->set($id, $data, $version, $this->token, $route, $wait);
+        return $this->naming(fn () => $this->backend->set($id, $data, $version, $this->token, $route, $wait));
+    }
+
+    /** Logs a busy session with its route. The adapters turn it into a 503, which frameworks do not log. */
+    private function naming(#[\SensitiveParameter] Closure $step): mixed
+    {
+        try {
+            return $step();
+        } catch (SessionBusyException $error) {
+            $this->settings->log("the session is busy: {$error->getMessage()}. Route: $this->label.");
+            throw $error;
+        }
     }
 
     /** The daemon moves the lock with its session. */

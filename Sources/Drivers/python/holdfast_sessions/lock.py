@@ -14,7 +14,7 @@ from typing import Any
 
 import redis
 
-from .errors import error_code, logger
+from .errors import SessionBusyError, error_code, logger
 from .lock_policy import LockPolicy
 from .operation import Operation, fields, send
 
@@ -75,11 +75,13 @@ class SessionLock:
             try:
                 return (yield from send(
                     "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", min(left, policy.patience),
-                    "NONCE", secrets.token_hex(16), "OPEN", *read_options))
+                    "NONCE", secrets.token_hex(16), "ROUTE", policy.label, "OPEN", *read_options))
             except redis.ResponseError as error:
                 left = int((deadline - time.monotonic()) * 1000)
-                if error_code(error) != "LOCKBUSY" or left <= 0:
+                if error_code(error) != "LOCKBUSY":
                     raise
+                if left <= 0:
+                    raise SessionBusyError(f"{error}. Route: {policy.label}.") from None
 
     def extend(self) -> Operation[bool]:
         """Returns whether the lock is still held. Never fails: the next extension may succeed."""

@@ -144,10 +144,11 @@ class SessionWriter(SessionReader):
             yield from send("SESSION.SET", session_id, encoded, "VERSION", self._version, "MERGE", self._base,
                             *check, *route, *arguments)
         except redis.ResponseError as error:
-            raise self._explained(error) if str(error).startswith(_OVERLAP) else error from None
+            raise self._explained(error) if error_code(error) == "LOCKBUSY" else error from None
 
     def _explained(self, error: object) -> redis.ResponseError:
-        return SessionBusyError(f"{error}. Route: {self.policy.label}. {_ADVICE}")
+        advice = f" {_ADVICE}" if str(error).startswith(_OVERLAP) else ""
+        return SessionBusyError(f"{error}. Route: {self.policy.label}.{advice}")
 
     def _check(self, data: Data, base: Data, stored: Data) -> Operation[None]:
         """Raises if saving would lose another request's change. The daemon can only examine JSON."""

@@ -17,12 +17,19 @@ struct Locks: ParsableCommand {
 
   static func text(_ reply: RESPValue) -> String {
     let rows = (reply.elements ?? []).map { Fields($0) }.map { row in
-      [
-        row.text("lock"), row.isNull("pid") ? "another host" : row.text("pid"), row.text("uid"),
-        row.duration("ttl"), row.text("waiters"),
+      let routes = (row["waiting-routes"].elements ?? []).compactMap(\.text)
+      let waiting = routes.isEmpty ? "" : " (\(clean(routes.joined(separator: ", "))))"
+      return [
+        row.text("lock"), row.text("namespace"), row.text("user"),
+        row.isNull("pid") ? "another host" : row.text("pid"), row.text("uid"), row.text("route"),
+        row.duration("age"), row.duration("ttl"), row.text("waiters") + waiting,
       ]
     }
     guard !rows.isEmpty else { return "No client on this host holds or waits for a lock.\n" }
-    return Drawing.forOutput.table([["LOCK", "HOLDER PID", "UID", "EXPIRES IN", "WAITERS"]] + rows)
+    let labels = [
+      "LOCK", "NAMESPACE", "USER", "HOLDER PID", "UID", "ROUTE", "HELD FOR", "EXPIRES IN",
+      "WAITERS",
+    ]
+    return Drawing.forOutput.table([labels] + rows)
   }
 }

@@ -71,7 +71,9 @@ struct Sessions: ParsableCommand {
   struct Show: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Show the session whose id is on standard input.",
-      discussion: "Does not extend the session's lifetime. Exits with 1 if it does not exist.")
+      discussion:
+        "Does not extend the session's lifetime. Exits with 1 if it does not exist, and says why if it has ended recently."
+    )
 
     @Flag(help: "Also print the session's data.") var data = false
     @OptionGroup var app: NamespaceOption
@@ -79,12 +81,7 @@ struct Sessions: ParsableCommand {
     @OptionGroup var common: Common
 
     func run() throws {
-      let reply = try common.ask(
-        app.wrap(["SESSION.GET", try readID(), "NOTOUCH"]), timeoutSeconds: Common.redisSeconds)
-      guard reply != .null else {
-        app.warnAboutOthers(common, foundNothing: true)
-        throw Failure("No such session. It may have expired or been revoked.")
-      }
+      let reply = try read()
       let session = Fields(reply)
       let bytes: [UInt8]
       if case .bulk(let content) = session["data"] { bytes = content } else { bytes = [] }
@@ -99,6 +96,17 @@ struct Sessions: ParsableCommand {
           ("Expires in", session.duration("ttl")), ("Data", size(bytes: Int64(bytes.count))),
         ]))
       if data { put(clean(String(decoding: bytes, as: UTF8.self)) + "\n") }
+    }
+
+    private func read() throws -> RESPValue {
+      let words = app.wrap(["SESSION.GET", try readID(), "NOTOUCH", "REASON"])
+      let prefix = "\(ErrorWord.noSession) "
+      do {
+        return try common.ask(words, timeoutSeconds: Common.redisSeconds)
+      } catch let failure as Failure where failure.description.hasPrefix(prefix) {
+        app.warnAboutOthers(common, foundNothing: true)
+        throw Failure("No such session (\(failure.description.dropFirst(prefix.count))).")
+      }
     }
   }
 

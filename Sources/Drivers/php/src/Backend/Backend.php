@@ -78,7 +78,13 @@ interface Backend
      * @param int $renewalSeconds How long the lock is kept from expiring.
      * @throws SessionBusyException if another request still holds the lock after the wait.
      */
-    public function lock(string $id, ?string $ip, float $waitSeconds, int $renewalSeconds = 0): Record|string;
+    public function lock(
+        string $id,
+        ?string $ip,
+        float $waitSeconds,
+        int $renewalSeconds,
+        string $label,
+    ): Record|string;
 
     /** Like `get()`, after a short wait for the session's other requests. */
     public function takeTurn(string $id, ?string $ip, string $route): Record|string;

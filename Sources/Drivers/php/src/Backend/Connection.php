@@ -44,7 +44,9 @@ final class Connection
             return $reply;
         } catch (UnavailableException $error) {
             // The adapters turn this exception into a 503, which frameworks do not log.
-            $this->settings->log('sessions are unavailable: ' . $error->getMessage());
+            if (!$error instanceof SessionBusyException) {
+                $this->settings->log('sessions are unavailable: ' . $error->getMessage());
+            }
             throw $error;
         }
     }

@@ -95,7 +95,8 @@ final class DaemonBackend implements Backend
         #[\SensitiveParameter] string $id,
         ?string $ip,
         float $waitSeconds,
-        int $renewalSeconds = 0,
+        int $renewalSeconds,
+        string $label,
     ): Record|string {
         $command = ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'SCOPE', 'CONNECTION', 'NONCE', self::nonce()];
         $open = ['RENEW', 1000 * $renewalSeconds, 'OPEN', 'SLIDE', self::SLIDE_SECONDS, ...self::address($ip)];
@@ -104,7 +105,7 @@ final class DaemonBackend implements Backend
             $wait = $this->connection->waitOption($waitSeconds);
             $waitSeconds -= $wait / 1000;
             $expected = [...self::MISSING, ...($waitSeconds >= 0.001 ? ['LOCKBUSY'] : [])];
-            $reply = $this->connection->call([...$command, 'WAIT', $wait, ...$open], $expected);
+            $reply = $this->connection->call([...$command, 'WAIT', $wait, 'ROUTE', $label, ...$open], $expected);
         } while (!is_array($reply) && $reply->errorCode() === 'LOCKBUSY');
         return $this->found($id, $reply);
     }

@@ -136,9 +136,10 @@ final class LocalBackend implements Backend
         $this->transact(fn (): int => $this->revoke([self::key($id)], 'destroyed'));
     }
 
-    public function lock(string $id, ?string $ip, float $waitSeconds, int $renewalSeconds = 0): Record|string
+    public function lock(string $id, ?string $ip, float $waitSeconds, int $renewalSeconds, string $label): Record|string
     {
-        return $this->getWith($this->state->lock($id, $waitSeconds)
+        // The handle outlasts a change of id, so the lock moves with its session.
+        return $this->getWith($this->state->lock($this->handle($id, $ip) ?? $id, $waitSeconds)
             ?? throw new SessionBusyException('LOCKBUSY the lock is held by another request'), $id, $ip);
     }
 

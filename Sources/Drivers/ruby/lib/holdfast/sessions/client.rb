@@ -48,12 +48,12 @@ module Holdfast
       def get(id, **options) = read('SESSION.GET', id, reason: true, **options)
 
       # Like `get`, after taking the lock. `wait` is in seconds, and may exceed the connection's timeout.
-      def lock(id, wait, **options)
+      def lock(id, wait, label: nil, **options)
         deadline = now + wait
         begin
           left = deadline - now
-          read('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait: wait_option(left), nonce:, open: true, **options,
-                                   is_logged: left <= patience)
+          read('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait: wait_option(left), nonce:, route: label,
+                                   open: true, **options, is_logged: left <= patience, label:)
         rescue SessionBusyError
           left > patience ? retry : raise
         end
@@ -169,16 +169,20 @@ module Holdfast
       end
 
       # Turns `ip: '::1', login: true, user: nil` into `IP ::1 LOGIN`.
-      def call(*command, is_logged: true, advice: nil, **options)
+      def call(*command, is_logged: true, label: nil, **options)
         words = options.compact.flat_map { |name, value| value == true ? [name.upcase] : [name.upcase, *value] }
         ask(*command, *words)
       rescue Redis::BaseError, *Connection::NETWORK_ERRORS, *tls_errors => e
         error = translate(e)
         if is_logged && !EXPECTED_CODES.include?(error.code)
-          advice = nil unless error.message.include?(' changed the key ')
-          settings.log(["#{command[0]} failed on #{settings.name}: #{error.message}", *advice].join('. '))
+          settings.log("#{command[0]} failed on #{settings.name}: #{error.message}#{explanation(error, label)}")
         end
         raise error, cause: nil
+      end
+
+      def explanation(error, label)
+        advice = ' Lock the route, or list the key in last_write_wins.' if error.message.include?(' changed the key ')
+        ". Route: #{label}.#{advice}" if label
       end
 
       def tls_errors = defined?(OpenSSL::SSL::SSLError) ? [OpenSSL::SSL::SSLError] : []

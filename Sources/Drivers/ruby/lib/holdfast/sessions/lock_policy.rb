@@ -31,7 +31,7 @@ module Holdfast
 
       # Reads the session like Client#get, after the wait for the lock or the turn.
       def open(id, **read)
-        return @client.lock(id, @wait, **read) if locks?
+        return @client.lock(id, @wait, label:, **read) if locks?
 
         @client.get(id, **read, **(@locks.nil? ? { turn: @route, wait: @client.wait_option } : {}))
       end
@@ -41,9 +41,7 @@ module Holdfast
         return {} unless @checks
 
         keys = JSON.generate([*Payload::OWN_KEYS, 'flash', *@settings[:last_write_wins], *@own_keys, *unchecked_keys])
-        # A path could hold a secret.
-        advice = "Route: #{pattern || @request.request_method}. Lock the route, or list the key in last_write_wins."
-        { check: true, lastwins: keys, wait: @client.wait_option(@wait), route: @route, advice: }
+        { check: true, lastwins: keys, wait: @client.wait_option(@wait), route: @route, label: }
       end
 
       # A request does not conflict with the saves of its own sub-requests.
@@ -71,6 +69,9 @@ module Holdfast
           ::Rack::Utils.unescape_path(@request.path).b.squeeze('/').start_with?(path.b)
         end
       end
+
+      # The route for logs and operators. A path could hold a secret.
+      def label = pattern || @request.request_method
 
       # Rails and Sinatra know the route once they have dispatched the request.
       def pattern

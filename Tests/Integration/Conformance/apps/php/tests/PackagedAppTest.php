@@ -126,6 +126,12 @@ runTests([
             }
         }
     },
+    'the lock of a file store moves with a flushed login' => function (): void {
+        [$site, $other] = [site($url = 'file://' . getenv('APP_GATES') . '/' . newName()), site($url)];
+        $guest = visit($site, null, 'session_start(); $_SESSION["a"] = 1;')->id;
+        $page = open($site, $guest, 'session_start(); $_SESSION["user_id"] = 7; flush(); usleep(500000);');
+        same('7', visit($other, $page->id, 'session_start(); echo @$_SESSION["user_id"];')->body);
+    },
     'a flushed login that is rejected or fails sets the status, and leaves the session unchanged' => function (): void {
         $login = sprintf('session_start(); $_SESSION["user_id"] = "%s"; echo "page"; ob_flush(); flush();', newName());
         $limited = site(getenv('APP_URL'), 0, "'limit' => 1, 'limit_policy' => 'reject',");

@@ -89,7 +89,8 @@ function command(string|int ...$command): mixed
 function tryLock(Backend $backend, string $id, float $waitSeconds): ?string
 {
     try {
-        return $backend->lock($id, null, $waitSeconds)->token ?? throw new LogicException('no such session');
+        return $backend->lock($id, null, $waitSeconds, 0, 'test')->token
+            ?? throw new LogicException('no such session');
     } catch (SessionBusyException) {
         return null;
     }
@@ -253,5 +254,5 @@ function quotedNames(ArrayObject $log): array
 /** A value that the daemon refuses to store. */
 function oversized(): string
 {
-    return str_repeat('x', 600000);
+    return str_repeat('x', 4200000);
 }

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import RESP
+import Sessions
+
+// What operators learn about session commands. Only a client's final reply is reported, because an
+// attempt that is repeated has not failed.
+extension SessionRunner {
+  /// Counts an error with which the host has answered a command.
+  func noteRefusal(_ reply: SessionReply, _ word: ErrorWord?, _ run: SessionRun, of client: Client)
+  {
+    if word == .noMaster { route(client).meter.noMaster() }
+    guard word == .noMaster || word == .lockBusy,
+      let incident = SessionIncident(
+        lock: run.arguments, user: run.lockUser?.user ?? [], refusal: reply)
+    else { return }
+    context.meter.refusedLock(isBusy: word == .lockBusy)
+    if word == .lockBusy { report(incident, of: client) }
+  }
+
+  func report(_ incident: SessionIncident, of client: Client) {
+    context.meter.noticed(incident)
+    // A visitor's own logout is routine, and only the app's log can name a conflict's route.
+    guard [.lock, .killed, .logout, .evicted].contains(incident.kind) else { return }
+    log(.incident(incident, pid: client.peer?.pid ?? 0))
+  }
+
+  /// Logs at most one event per subject every ten seconds.
+  func log(_ note: SessionNote) {
+    let subject: String
+    switch note {
+    case .bindingMismatch(let handle, _, _):
+      context.meter.mismatchedBinding()
+      subject = handle
+    case .incident(let incident, _):
+      let user = String(decoding: incident.user, as: UTF8.self)
+      subject = "\(incident.kind) \(incident.namespace.text) \(incident.route ?? user)"
+    }
+    guard let leftOut = context.meter.notes.admits(session: subject, at: now) else { return }
+    context.outbox.append(.sessionNote(note, leftOut: leftOut))
+  }
+}

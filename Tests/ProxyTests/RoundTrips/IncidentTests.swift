@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+import ProxyTestKit
+import RESP
+import RedisLab
+import Sessions
+import TestSupport
+import Testing
+
+@testable import Proxy
+
+/// What is reported is what visitors saw, and it names the app, the user and the route.
+@Suite(.needsRedis) struct IncidentTests {
+  private static let id = "the-visitors-session"
+
+  @discardableResult private static func call(_ host: SteppedHost, _ line: String) -> RESPValue {
+    host.call("SESSION.IN shop SESSION.\(line)").reply
+  }
+
+  private static func logged(_ host: SteppedHost) -> [SessionIncident] {
+    host.rig.notes.compactMap { if case .incident(let incident, _) = $0 { incident } else { nil } }
+  }
+
+  @Test(arguments: SteppedHost.Mode.allCases)
+  func aBusyLockNamesItsHolderAndItsWaiters(mode: SteppedHost.Mode) async throws {
+    try await SteppedHost.with(mode) { host in
+      Self.call(host, "CREATE {} ID \(Self.id) USER ann")
+      Self.call(host, "LOCK \(Self.id) TTL 60000 ROUTE /export OPEN")
+      host.pass(milliseconds: 200)
+      let waiter = host.rig.connect()
+      host.rig.push(waiter, "SESSION.IN shop SESSION.LOCK \(Self.id) WAIT 300 ROUTE /pay OPEN")
+      host.settle()
+      let row = try #require(host.call("HOLDFAST.LOCKS").reply.elements?.first?.dictionary)
+      #expect(["namespace", "user", "route"].map { row[$0]?.text } == ["shop", "ann", "/export"])
+      #expect(row["age"] == .integer(200) && row["waiting-routes"]?.elements == [.text("/pay")])
+      #expect(FakeClient.text(host.reply(to: waiter).reply).hasSuffix("/export took it 500 ms ago"))
+      let incident = try #require(Self.logged(host).first)
+      #expect(incident.kind == .lock && incident.namespace.text == "shop")
+      #expect(incident.user == Array("ann".utf8) && incident.route == "/pay")
+      #expect(!"\(row) \(incident.cause)".contains(Self.id))
+    }
+  }
+
+  @Test(arguments: TestRun.seeds(1...6)) func countsEqualTheRefusalsThatAreFinal(seed: UInt64)
+    async throws
+  {
+    try await SteppedHost.with(seed.isMultiple(of: 2) ? .sentinel : .cluster) { host in
+      var random = SeededGenerator(seed: seed)
+      Self.call(host, #"CREATE {"n":0} ID \#(Self.id)"#)
+      Self.call(host, #"SET \#(Self.id) {"n":1}"#)
+      var token: String?
+      var (refusals, lockRefusals) = (UInt64(0), UInt64(0))
+      for _ in 0..<40 {
+        let wait = ["LATER", "0", "30"][Int.random(in: 0..<3, using: &random)]
+        let choice = Int.random(in: 0..<5, using: &random)
+        if choice == 0, let held = token.take() {
+          Self.call(host, "UNLOCK \(Self.id) \(held)")
+          continue
+        }
+        let save = #"SET \#(Self.id) {"n":2} VERSION 1 MERGE {"n":0} CHECK WAIT \#(wait)"#
+        let lock = "LOCK \(Self.id) TTL 60000 WAIT \(wait) OPEN"
+        let reply = Self.call(host, choice < 3 ? lock : save)
+        token = token ?? reply.elements?[6].text
+        let text = FakeClient.text(reply)
+        let isRepeated = wait == "LATER" && text.contains("the lock is held")
+        guard text.hasPrefix("-LOCKBUSY"), !isRepeated else { continue }
+        refusals += 1
+        if choice < 3 { lockRefusals += 1 }
+      }
+      let counts = host.rig.worker.statistics
+      #expect(refusals > 0 && counts.busyLocks == lockRefusals, "seed \(seed)")
+      #expect(counts.incidents["shop", .lock] + counts.incidents["shop", .conflict] == refusals)
+    }
+  }
+
+  @Test(arguments: SteppedHost.Mode.allCases, ["LOCK ID WAIT 0 OPEN", "GET ID TURN /cart"])
+  func aFailoverThatOnlyDelaysARequestIsNoError(mode: SteppedHost.Mode, line: String) async throws {
+    try await SteppedHost.with(mode) { host in
+      host.call("SESSION.CREATE a ID \(Self.id)")
+      host.settle()
+      host.loseMasters()
+      let client = host.rig.connect()
+      host.rig.push(client, "SESSION." + line.replacing("ID", with: Self.id))
+      host.pass(milliseconds: 500)
+      #expect(client.received.isEmpty)
+      host.failOver()
+      #expect(host.reply(to: client).reply.elements?.first?.text == "a")
+      let counts = host.rig.worker.statistics
+      #expect(counts.failedTotal == 0 && counts.noMaster == 0 && counts.locksWithoutMaster == 0)
+    }
+  }
+
+  @Test(arguments: SteppedHost.Mode.allCases)
+  func eachEndOfASessionIsCountedAndRevocationsAreLogged(mode: SteppedHost.Mode) async throws {
+    try await SteppedHost.with(mode) { host in
+      let handles = (0..<5).map {
+        Self.call(host, "CREATE {} ID \(Self.id)-\($0) USER ann").elements?.last?.text ?? ""
+      }
+      Self.call(host, "DESTROY \(Self.id)-0")
+      Self.call(host, "KILL ann \(handles[1])")
+      Self.call(host, "CREATE {} USER ann LIMIT 3 EVICT")
+      Self.call(host, "LOGOUTALL ann")
+      Self.call(host, "LOGOUTALL bob")
+      let counts = host.rig.worker.statistics.incidents
+      #expect([.destroyed, .killed, .evicted, .logout].map { counts["shop", $0] } == [1, 1, 1, 3])
+      #expect(Self.logged(host).map(\.kind) == [.killed, .evicted, .logout])
+      #expect(Self.logged(host).allSatisfy { $0.user == Array("ann".utf8) })
+    }
+  }
+
+  @Test func countsStayBounded() throws {
+    var counts = IncidentCounts()
+    for number in 0..<1000 {
+      counts.add(SessionIncident(.lock, in: try #require(Namespace("app\(number)".utf8))))
+    }
+    #expect(counts.namespaces.count == 101 && counts[IncidentCounts.others, .lock] == 900)
+  }
+}
