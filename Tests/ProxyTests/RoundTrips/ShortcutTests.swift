@@ -105,7 +105,6 @@ import Testing
         _ = try host.redis.command(["CONFIG", "RESETSTAT"])
         let client = host.rig.connect()
         for _ in 0..<refusals {
-          client.received.removeAll()
           host.rig.push(client, "SESSION.LOCK \(Self.id) GET")
           let (reply, roundTrips) = host.reply(to: client)
           #expect(FakeClient.text(reply).hasPrefix("-LOCKBUSY") && roundTrips == 0)
@@ -129,7 +128,10 @@ import Testing
         host.call("SESSION.UNLOCK \(Self.id) \(token)")
         host.settle()
       }
+      // The record of the last turn would otherwise remain for two seconds.
+      #expect(try host.redis.command(["DEL", "lock:session:{\(Self.id)}:turn"]) == .integer(1))
       let (reply, roundTrips) = host.call(read)
+      host.settle()
       #expect(reply.elements?.first?.text == "a" && roundTrips == 1)
       #expect(try host.redis.command(["KEYS", "lock:*"]).elements == [])
     }
