@@ -186,12 +186,13 @@ public final class SessionCommand: Sendable {
     SessionCommand(
       .lock,
       "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms] [NONCE hex] "
-        + "[GET|OPEN [option ...]]", 2...26, writes: true,
+        + "[ROUTE name] [GET|OPEN [option ...]]", 2...26, writes: true,
       "Locks a session. Returns a token and a fencing number. RENEW keeps extending the lock for "
         + "up to that time, while its owner holds it. GET comes last, and takes the options of "
         + "SESSION.GET. If the session could be read without another round trip, the reply ends "
         + "with it. OPEN also waits out a failover, and replies like SESSION.GET with TURN. A "
-        + "retry with the same NONCE recovers its own lock. Errors: LOCKBUSY, NOMASTER."),
+        + "retry with the same NONCE recovers its own lock. ROUTE names the request for "
+        + "operators. Errors: LOCKBUSY, NOMASTER."),
     SessionCommand(
       .extend, "id token ms", 4...4, writes: true,
       "Sets the TTL of a lock. Returns 1, or 0 if the token does not hold the lock."),
