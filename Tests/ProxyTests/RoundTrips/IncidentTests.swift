@@ -89,6 +89,15 @@ import Testing
     }
   }
 
+  @Test func aLockThatFailsWithoutAMasterIsCounted() async throws {
+    try await SteppedHost.with(.sentinel) { host in
+      host.settle()
+      host.loseMasters()
+      #expect(FakeClient.text(Self.call(host, "LOCK \(Self.id)")).hasPrefix("-NOMASTER"))
+      #expect(host.rig.worker.statistics.locksWithoutMaster == 1)
+    }
+  }
+
   @Test(arguments: SteppedHost.Mode.allCases)
   func eachEndOfASessionIsCountedAndRevocationsAreLogged(mode: SteppedHost.Mode) async throws {
     try await SteppedHost.with(mode) { host in
