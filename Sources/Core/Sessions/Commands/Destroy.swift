@@ -27,8 +27,8 @@ struct SessionDestroy: Procedure {
     self.nonce = nonce
   }
 
-  /// Nil once this command has revoked the session, so that other pending revocations are ignored.
   var subject: [UInt8]? { followed.namespace.stored(user: []) }
+  /// Nil once this command has revoked the session, so that other pending revocations are ignored.
   var target: SessionTarget? { count == 0 ? followed : nil }
 
   mutating func begin() -> SessionStep {
