@@ -12,7 +12,7 @@ REPLY_SECONDS = 120
 
 
 class Chromium:
-    def __init__(self, folder):
+    def __init__(self, folder, *flags):
         program = shutil.which("chromium")
         if not program:
             raise topology.Missing("no chromium found: install chromium")
@@ -29,7 +29,7 @@ class Chromium:
             self.process = subprocess.Popen(
                 [program, "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
                  "--disable-background-networking", "--remote-debugging-pipe", f"--user-data-dir={folder}/chromium",
-                 "about:blank"],
+                 *flags, "about:blank"],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=place, close_fds=False)
         os.close(from_us)
         os.close(to_us)
