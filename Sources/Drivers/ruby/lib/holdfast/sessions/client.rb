@@ -7,6 +7,8 @@ module Holdfast
   module Sessions
     # The SESSION.* commands, over a connection or the in-memory backend.
     class Client
+      # redis-rb 5 and later append this to an error reply.
+      APPENDED_ADDRESS = %r{ \((?:unix|rediss?)://.*\)\z}
       # These replies are part of normal operation, so they are not logged.
       EXPECTED_CODES = %w[NOSESSION BINDMISMATCH CONFLICT IDTAKEN NOKEY SESSIONLIMIT].freeze
       DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
@@ -191,7 +193,7 @@ module Holdfast
         case error
         when Redis::TimeoutError
           UnavailableError.new("TIMEOUT Holdfast did not reply within #{settings[:timeout]} s")
-        when Redis::CommandError then Error.for(error.message)
+        when Redis::CommandError then Error.for(error.message.sub(APPENDED_ADDRESS, ''))
         else
           UnavailableError.new("CONNECTION cannot reach Holdfast (#{error.message}); " \
                                'check the address and that holdfastd is running')

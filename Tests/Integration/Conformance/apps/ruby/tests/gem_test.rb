@@ -50,6 +50,14 @@ class GemTest < Minitest::Test
     refute_includes log.string + error.full_message, id
   end
 
+  def test_an_error_omits_the_address_that_newer_clients_append
+    reply = 'TOOBIG the session is too large (5 MiB)'
+    ['', ' (unix:///run/a (1).sock)', ' (redis://127.0.0.1:7000)', ' (rediss://[::1]:7000)'].each do |address|
+      client = client_with { |_| raise Redis::CommandError, reply + address }
+      assert_equal reply, assert_raises(Holdfast::Sessions::Error) { client.get(unique) }.message
+    end
+  end
+
   # Debian's redis-rb has no RESP3, so these are the replies as redis-rb 6 returns them.
   def test_resp3_replies_have_the_same_results
     row = { 'handle' => 'h', 'created' => 1, 'seen' => 2, 'ttl' => 3, 'ip' => '::1', 'meta' => '{"userAgent":"a"}' }
