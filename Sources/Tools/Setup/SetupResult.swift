@@ -18,6 +18,8 @@ package struct SetupResult {
 
 extension SetupRequest {
   private static let serviceUser = "holdfastd"
+  /// Redis delays a first sync by five seconds.
+  private static let settlingTimeout = Duration.seconds(15)
 
   /// Checks the deployment and writes the configuration. Nothing is written unless the checks pass.
   package func run(progress: @escaping (String) -> Void) async throws(SetupError) -> SetupResult {
@@ -39,20 +41,27 @@ extension SetupRequest {
     let servers = try await discovery.run()
     let survey = Survey(
       self, sentinels: discovery.sentinels, redis: discovery.redis, target: discovery.target)
-    let facts = try await survey.settledFacts(about: servers, progress: progress)
+    return (discovery, try await survey.facts(about: servers))
+  }
+
+  /// Each attempt discovers the servers again, because a replica may have connected meanwhile.
+  private func examineWhenSettled(progress: @escaping (String) -> Void) async throws(SetupError)
+    -> (Discovery, DeploymentFacts)
+  {
+    var (discovery, facts) = try await examine(progress: progress)
+    let deadline = ContinuousClock.now + Self.settlingTimeout
+    if let step = facts.pendingStep { progress("Waiting for \(step)...") }
+    while facts.pendingStep != nil, .now < deadline {
+      try? await Task.sleep(for: .milliseconds(500))
+      (discovery, facts) = try await examine { _ in }
+    }
     return (discovery, facts)
   }
 
   private func write(
     _ file: ConfigurationFile, progress: @escaping (String) -> Void
   ) async throws(SetupError) -> SetupResult {
-    let deadline = ContinuousClock.now + .seconds(DeploymentFacts.formingSeconds)
-    var (discovery, facts) = try await examine(progress: progress)
-    if facts.isForming { progress("Waiting for the new servers to find each other...") }
-    while facts.isForming, .now < deadline {
-      try? await Task.sleep(for: .milliseconds(500))
-      (discovery, facts) = try await examine { _ in }
-    }
+    let (discovery, facts) = try await examineWhenSettled(progress: progress)
     let recommendation = Recommendation(facts, request: self, usesTLS: discovery.target.usesTLS)
     guard recommendation.refusals.isEmpty else { throw SetupError(recommendation.refusalText) }
     let text = ConfigurationText(

@@ -11,8 +11,6 @@ struct Survey: Sendable {
 
   /// How many servers are queried at a time.
   private static let concurrencyMax = 32
-  /// Redis delays a first sync by five seconds.
-  private static let syncTimeout = Duration.seconds(15)
 
   private let sentinels: Prober
   private let redis: Prober
@@ -28,26 +26,8 @@ struct Survey: Sendable {
       + request.wantedFeatures(for: target.kind).permissions(in: target.kind)
   }
 
-  /// Gives replicas time to finish their sync. Throws if the sentinels cannot work together.
-  func settledFacts(
-    about servers: Servers, progress: (String) -> Void
-  ) async throws(SetupError) -> DeploymentFacts {
-    var result = await facts(about: servers)
-    if let finding = Doctor.sharedIDFinding(DeploymentFacts.Server.clones(among: result.sentinels))
-    {
-      throw SetupError("\(finding.subject): \(finding.title). \(finding.advice)")
-    }
-    guard !result.syncingReplicas.isEmpty else { return result }
-    progress("Waiting for \(counted(result.syncingReplicas.count, "replica")) to finish syncing...")
-    let deadline = ContinuousClock.now + Self.syncTimeout
-    while !result.syncingReplicas.isEmpty, .now < deadline {
-      try? await Task.sleep(for: .seconds(1))
-      result = await facts(about: servers)
-    }
-    return result
-  }
-
-  private func facts(about servers: Servers) async -> DeploymentFacts {
+  /// Throws if the sentinels cannot work together.
+  func facts(about servers: Servers) async throws(SetupError) -> DeploymentFacts {
     var facts = DeploymentFacts()
     facts.masterName = target.master
     if target.isCluster {
@@ -58,6 +38,9 @@ struct Survey: Sendable {
     }
     let nodes: [NodeAddress] = servers.shards.flatMap { [$0.master] + $0.replicas }
     facts.sentinels = await all(servers.sentinels) { await ask($0, isSentinel: true) }
+    if let finding = Doctor.sharedIDFinding(Server.clones(among: facts.sentinels)) {
+      throw SetupError("\(finding.subject): \(finding.title). \(finding.advice)")
+    }
     let replicas = servers.shards.map(\.replicas)
     facts.nodes = await all(nodes) { node in
       let peers = replicas.first { $0.contains(node) }?.filter { $0 != node }
@@ -103,12 +86,20 @@ struct Survey: Sendable {
 
 extension DeploymentFacts {
   /// Sentinels learn of each other from messages that each sends every two seconds.
-  static let formingSeconds = 10
+  private static let formingSeconds = 10
   /// A replica retries its first connection after a second.
   private static let connectingSeconds = 3
 
+  /// What the servers are expected to complete shortly; nil if there is nothing to wait for.
+  var pendingStep: String? {
+    guard syncingReplicas.isEmpty else {
+      return "\(counted(syncingReplicas.count, "replica")) to finish syncing"
+    }
+    return isForming ? "the new servers to find each other" : nil
+  }
+
   /// Whether Sentinel's servers look incomplete, but have only just started.
-  var isForming: Bool {
+  private var isForming: Bool {
     let uptimes: [Int] = (sentinels + nodes).compactMap { Int($0.info["uptime_in_seconds"] ?? "") }
     guard kind == .sentinel, let uptime = uptimes.min() else { return false }
     let lacksServers = sentinels.count < 3 || nodes.count < 3

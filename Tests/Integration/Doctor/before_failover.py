@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that status and init report a risk exactly when the next failover would meet one."""
 import os
+import re
 import shutil
 import subprocess
 
@@ -19,10 +20,14 @@ def holdfast(*arguments):
     return done.returncode, " ".join((done.stdout + done.stderr).split())
 
 
-def init(deployment):
+def init_arguments(deployment):
     logins = [f"--{role}-{option}" for role in ("redis", "sentinel")
               for option in ("username=holdfast", f"password-file={deployment.password}")]
-    return holdfast("init", *HOSTS, *logins, "--output", f"{deployment.folder}/init.yaml")
+    return ["init", *HOSTS, *logins, "--output", f"{deployment.folder}/init.yaml"]
+
+
+def init(deployment):
+    return holdfast(*init_arguments(deployment))
 
 
 def expect_status(deployment, code, text):
@@ -67,19 +72,52 @@ def hidden_faults(deployment, _):
     return ""
 
 
-def start_unacquainted(deployment):
-    """Runs init before the sentinels can have heard of each other."""
-    start, deployment.strangers = deployment.start, deployment.sentinels
+def init_at_start(deployment, run_init):
+    """Checks that init waits for the servers. `run_init` returns its output."""
+    start = deployment.start
 
     def start_and_init():
         start()
         for server in deployment.nodes + deployment.sentinels:
             topology.wait_until(server.address, lambda server=server: server.ask("PING"))
-        _, output = init(deployment)
+        output = run_init()
         if "a pause of about" not in output or "on In-sync durability" not in output:
             raise RuntimeError(f"init did not wait for the servers: {output}")
 
     deployment.start = start_and_init
+
+
+def start_unacquainted(deployment):
+    """Runs init before the sentinels can have heard of each other."""
+    deployment.strangers = deployment.sentinels
+    init_at_start(deployment, lambda: init(deployment)[1])
+
+
+def connect_replica_late(deployment):
+    """The second replica connects while init waits for the first one's sync."""
+    master, late = deployment.master, deployment.replicas[1]
+    master.set("repl-diskless-sync-delay", 60)
+    late.set("replicaof", f"{master.host} 1")
+    deployment.strangers = [late]
+
+    def has_replicas(count):
+        return f"connected_slaves:{count}".encode() in master.ask("INFO", "replication")
+
+    def run_init():
+        topology.wait_until("the first replica", lambda: has_replicas(1))
+        # Init also looks for further servers as long as the servers are this young.
+        topology.wait_until("an uptime of three seconds", lambda: all(
+            int(re.search(rb"uptime_in_seconds:(\d+)", server.ask("INFO", "server"))[1]) >= 3
+            for server in deployment.nodes + deployment.sentinels))
+        process = deployment.run("init", tool(), [tool(), *init_arguments(deployment)])
+        topology.wait_until("init's wait", lambda: "to finish syncing" in deployment.log_of("init"))
+        late.ask("REPLICAOF", master.host, master.port)
+        topology.wait_until("the second replica", lambda: has_replicas(2))
+        master.ask("CONFIG", "SET", "repl-diskless-sync-delay", 2)
+        topology.wait_until("the end of init", lambda: process.poll() is not None, 60)
+        return " ".join(deployment.log_of("init", 200).split())
+
+    init_at_start(deployment, run_init)
 
 
 def hold_in_guard(deployment):

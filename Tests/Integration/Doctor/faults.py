@@ -250,6 +250,7 @@ FAULTS = (
           "ACL SETUSER holdfast +sentinel|failover", without_feature_permissions),
     Fault("hidden faults of an unguarded replica", (), "+config|rewrite", harm=before_failover.hidden_faults),
     Fault("servers that have just started", (), "3 of 3 sentinels", before_failover.start_unacquainted),
+    Fault("a replica that connects during init", (), "3 of 3 sentinels", before_failover.connect_replica_late),
     Fault("a node whose guard is waiting", ("not-serving", "node-unreachable"), "its guard is waiting",
           after=before_failover.hold_in_guard),
     Fault("the examples without repointing", (), "[repoint-off]",
