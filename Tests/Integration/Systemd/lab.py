@@ -10,6 +10,7 @@ from topology import HOST, MASTER_NAME, wait_until
 
 NODE_PORTS = (6379, 6380, 6381)
 SENTINEL_PORTS = (26379, 26380, 26381)
+DOWN_AFTER_MILLISECONDS = 1000
 
 
 class Lab:
@@ -31,7 +32,7 @@ class Lab:
             self._run(port, "redis-sentinel", [
                 f"sentinel monitor {MASTER_NAME} {HOST} {NODE_PORTS[0]} 2",
                 f"sentinel auth-pass {MASTER_NAME} {self.password}",
-                f"sentinel down-after-milliseconds {MASTER_NAME} 1000",
+                f"sentinel down-after-milliseconds {MASTER_NAME} {DOWN_AFTER_MILLISECONDS}",
                 f"sentinel failover-timeout {MASTER_NAME} 3000"], "--sentinel")
         with topology.short_sentinel_timers(SENTINEL_PORTS):
             wait_until("sentinels that know each other and both replicas",
@@ -47,6 +48,10 @@ class Lab:
         """What a sentinel says of the master, as a dictionary of bytes."""
         flat = self.ask(port, "SENTINEL", "MASTER", MASTER_NAME)
         return dict(zip(flat[::2], flat[1::2]))
+
+    def set_down_after(self, milliseconds):
+        for port in SENTINEL_PORTS:
+            self.ask(port, "SENTINEL", "SET", MASTER_NAME, "down-after-milliseconds", milliseconds)
 
     def master_port(self):
         return int(self.about_master()[b"port"])

@@ -13,7 +13,7 @@ import entrances
 import excerpt
 import operator_view
 import resp
-from lab import Lab
+from lab import DOWN_AFTER_MILLISECONDS, Lab
 from manager import (SERVICE, SOCKET, DropIn, as_user, journal, main_pid, output, show, state, systemctl,
                      wait_for_entry, wait_for_status)
 from topology import HOST, MASTER_NAME, wait_until
@@ -192,20 +192,32 @@ def failovers(lab):
     check("the journal has the lines that the README shows", not missing, missing)
 
 
-def is_blocked(lab, command):
-    """Whether the master holds a client's command back. Sentinels' PUBLISH may be held back too."""
+def is_blocked(lab, command=r"\S+"):
+    """Whether the master holds back a command of the daemon's."""
     clients = lab.ask(lab.master_port(), "CLIENT", "LIST").decode()
-    return re.search(rf" flags=\w*b\w* .* cmd={command} ", clients)
+    return re.search(rf" name=holdfast:.* flags=\w*b\w* .* cmd={command} ", clients)
 
 
 def set_held_back(lab, key):
     """A SET that the master holds back: in flight until `CLIENT UNPAUSE`."""
-    master = lab.master_port()
+    def release():
+        lab.ask(master, "CLIENT", "UNPAUSE")
+        lab.set_down_after(DOWN_AFTER_MILLISECONDS)
+
+    def read_and_close():
+        with connection:
+            return connection.reply()
+
+    master, connection = lab.master_port(), resp.Connection(PATH, timeout=45)
+    # A daemon that has just started must have found the master before the pause.
+    connection.call("SET", key, "0")
+    # The pause also holds back the sentinels' PING, behind their PUBLISH.
+    lab.set_down_after(30000)
     lab.ask(master, "CLIENT", "PAUSE", 30000, "WRITE")
-    reply = in_background(lambda: call("SET", key, "1"))
-    # A stamped write begins by renewing the stamps' key.
-    wait_until("a request in flight", lambda: is_blocked(lab, "pexpire"))
-    return reply, lambda: lab.ask(master, "CLIENT", "UNPAUSE")
+    connection.send(resp.encode("SET", key, "1"))
+    # The first command depends on whether a new daemon has registered its stamps yet.
+    wait_until("a request in flight", lambda: is_blocked(lab))
+    return in_background(read_and_close), release
 
 
 def restart(lab):
