@@ -123,13 +123,14 @@ final class SteppedHost {
     announce()
   }
 
-  /// Cuts off all masters. Requests then wait for ``failOver(_:)``.
-  func loseMasters() {
-    for shard in shards {
-      rig.masters[shard.server.port] = nil
-      rig.cut(shard.server)
+  /// Cuts off these masters, by default all. Requests then wait for ``failOver(_:)``.
+  func loseMasters(_ indexes: [Int]? = nil) {
+    let lost = indexes ?? Array(shards.indices)
+    for index in lost {
+      rig.masters[shards[index].server.port] = nil
+      rig.cut(shards[index].server)
     }
-    announce(isServing: false)
+    announce(lost: lost)
   }
 
   private func runLocally() {
@@ -139,11 +140,11 @@ final class SteppedHost {
     }
   }
 
-  private func announce(isServing: Bool = true) {
-    for shard in shards where isServing { rig.masters[shard.server.port] = shard.server }
-    let views = shards.map { shard in
+  private func announce(lost: [Int] = []) {
+    for shard in shards where lost.isEmpty { rig.masters[shard.server.port] = shard.server }
+    let views = shards.enumerated().map { index, shard in
       var view = shard.view(isCluster: mode == .cluster, at: rig.now)
-      if !isServing { view.state = .waiting(reason: "the master is down") }
+      if lost.contains(index) { view.state = .waiting(reason: "the master is down") }
       return view
     }
     if mode == .cluster {
