@@ -19,12 +19,20 @@ private struct TurnRig {
 
   let runner: Runner
   var random: SeededGenerator
+  /// When the master serves reads but no writes, as in a switchover or just after a promotion.
+  var outage: Range<Int64> = -1..<0
   private var hosts = [TurnTable(), TurnTable()]
   private static let epoch: Int64 = 1_799_222_400_000
 
   init(_ runner: Runner, seed: UInt64 = 1) {
     (self.runner, random) = (runner, SeededGenerator(seed: seed))
     for host in hosts.indices { hosts[host].availabilityChanged({ _ in true }, 0) }
+  }
+
+  /// A save waits for the end of the outage.
+  func end(of request: Request, from start: Int64) -> Int64 {
+    let end = start + request.duration
+    return start >= 0 && request.saves && outage.contains(end) ? outage.upperBound : end
   }
 
   /// Returns when each request began to run. The requests alternate between the hosts.
@@ -36,7 +44,10 @@ private struct TurnRig {
     }
     var starts = [Int64?](repeating: nil, count: requests.count)
     var version: Int64 = 1
+    var refused: Set<Int> = []
     for now in 0..<Int64(12_000) {
+      let isAvailable = !outage.contains(now)
+      for host in hosts.indices { hosts[host].availabilityChanged({ _ in isAvailable }, now) }
       for (number, request) in requests.enumerated() {
         if request.departure == now {
           hosts[number % 2].connectionGone(UInt64(number), now)
@@ -45,7 +56,9 @@ private struct TurnRig {
         let kind: TurnRequest.Kind
         if request.arrival == now {
           kind = .take(waitMilliseconds: 60_000)
-        } else if starts[number].map({ $0 + request.duration }) == now {
+        } else if refused.remove(number) != nil {
+          kind = .retake(waitMilliseconds: 60_000)
+        } else if starts[number].map({ end(of: request, from: $0) }) == now {
           version += 1
           kind = .end(savedVersion: request.saves ? version : nil)
         } else {
@@ -57,9 +70,9 @@ private struct TurnRig {
       }
       for host in hosts.indices {
         hosts[host].expire(now)
-        for number in try settle(host, now) {
-          #expect(starts[number] == nil, "a request is answered once")
-          starts[number] = now
+        for (number, reply) in try settle(host, now) {
+          #expect(starts[number] == nil, "a request continues once")
+          if reply.errorWord == .noMaster { refused.insert(number) } else { starts[number] = now }
         }
       }
     }
@@ -67,12 +80,12 @@ private struct TurnRig {
     return try starts.map { try #require($0) }
   }
 
-  /// Returns the requests that may continue.
-  private mutating func settle(_ host: Int, _ now: Int64) throws -> [Int] {
-    var answered: [Int] = []
+  /// Returns the requests that were answered.
+  private mutating func settle(_ host: Int, _ now: Int64) throws -> [(Int, SessionReply)] {
+    var answered: [(Int, SessionReply)] = []
     while !hosts[host].actions.isEmpty {
       switch hosts[host].actions.removeFirst() {
-      case .answer(let number, _, _): answered.append(Int(number))
+      case .answer(let number, _, let reply): answered.append((Int(number), reply))
       case .call(let ticket, let call):
         guard case .script(let script, let keys, let arguments) = call.body else { break }
         let source = script.source
@@ -139,6 +152,32 @@ private struct TurnRig {
       return .init(arrival: number == 1 ? 10 : 6000)
     }
     try await starts(of: requests) { #expect($0[1] < 300) }
+  }
+
+  @Test func aRequestWaitsTwoSecondsForAMasterThatAcceptsWrites() async throws {
+    try await withSessions { _, runner in
+      var rig = TurnRig(runner)
+      rig.outage = 0..<10_000
+      let starts = try rig.starts(of: [.init(arrival: 99, saves: false)])
+      #expect(starts == [2100])
+    }
+  }
+
+  @Test(arguments: TestRun.seeds(1...8))
+  func writersThatAnOutageDelaysNeverOverlap(seed: UInt64) async throws {
+    try await withSessions { _, runner in
+      var rig = TurnRig(runner, seed: seed)
+      rig.outage = 300..<Int64.random(in: 400...1800, using: &rig.random)
+      let requests = (0..<10).map { _ in
+        TurnRig.Request(
+          arrival: .random(in: 0...1000, using: &rig.random),
+          duration: .random(in: 1...150, using: &rig.random))
+      }
+      let writers = zip(try rig.starts(of: requests), requests).sorted { $0.0 < $1.0 }
+      for (earlier, later) in zip(writers, writers.dropFirst()) {
+        #expect(rig.end(of: earlier.1, from: earlier.0) <= later.0, "seed \(seed)")
+      }
+    }
   }
 
   @Test(arguments: TestRun.seeds(1...8)) func shortWritersNeverOverlap(seed: UInt64) async throws {

@@ -55,16 +55,27 @@ package struct TurnRequest: Sendable, Equatable {
   package enum Kind: Sendable, Equatable {
     /// Without a wait, a turn that is taken gives `LOCKBUSY`.
     case take(waitMilliseconds: Int64?)
+    /// Follows a `NOMASTER`, once the request has read its session. It also waits for a master that
+    /// accepts writes, because the requests that a failover has delayed would otherwise all
+    /// continue together.
+    case retake(waitMilliseconds: Int64?)
     /// The version is that of the request's change, or nil if it made none. There is no reply.
     case end(savedVersion: Int64?)
   }
 
-  package let kind: Kind
+  package private(set) var kind: Kind
   package let token: TurnToken
   let name: LockName
 
   init(_ kind: Kind, _ token: TurnToken, session stored: [UInt8], _ keys: SessionKeys) {
     (self.kind, self.token, name) = (kind, token, LockName(keys.turn(stored)))
+  }
+
+  /// The same request after a `NOMASTER`.
+  var repeated: TurnRequest {
+    var request = self
+    if case .take(let wait) = kind { request.kind = .retake(waitMilliseconds: wait) }
+    return request
   }
 
   /// The end of a request whose session now has this id. A new id counts as a change.

@@ -17,15 +17,18 @@ struct TurnTable: Sendable {
   static let waitersPerSessionMax = 1000
   private static let endsPerSessionMax = 1000
   private static let pollMillisecondsMax: Int64 = 20
+  /// How long a turn lasts without a master, for which its request's save is waiting.
+  private static let outageMillisecondsMax: Int64 = 20_000
 
   private struct Waiter {
     let client: LockClient
     let token: TurnToken
-    let beganMilliseconds: Int64
+    var beganMilliseconds: Int64
     /// Nil if Redis' first refusal is final.
     let limitMilliseconds: Int64?
     /// Another request went first, so a read from before the wait is outdated.
     var hasWaited: Bool
+    let awaitsMaster: Bool
   }
 
   private struct Entry {
@@ -39,6 +42,16 @@ struct TurnTable: Sendable {
     /// The last change that Redis has reported, and when it did so first.
     var saved: (version: Int64, milliseconds: Int64) = (0, .min)
     var indexedMilliseconds = Int64.max
+    /// Whether the session has a master that accepts writes.
+    private(set) var isAvailable = true
+
+    /// An outage does not count toward a turn, nor toward the wait since the last save.
+    mutating func setAvailable(_ isAvailable: Bool, _ now: Int64) {
+      guard isAvailable != self.isAvailable else { return }
+      self.isAvailable = isAvailable
+      holder?.untilMilliseconds = now + (isAvailable ? turnMilliseconds : outageMillisecondsMax)
+      for index in waiters.indices { waiters[index].beganMilliseconds = now }
+    }
 
     func deadline(of waiter: Waiter) -> Int64 {
       let idleEnd = max(waiter.beganMilliseconds, saved.milliseconds) + idleWaitMilliseconds
@@ -46,7 +59,8 @@ struct TurnTable: Sendable {
     }
 
     var dueMilliseconds: Int64 {
-      let poll = attempt == nil && holder == nil && !waiters.isEmpty ? pauseMilliseconds : .max
+      let isPolling = isAvailable && attempt == nil && holder == nil && !waiters.isEmpty
+      let poll = isPolling ? pauseMilliseconds : .max
       return waiters.reduce(min(poll, holder?.untilMilliseconds ?? .max)) {
         min($0, deadline(of: $1))
       }
@@ -71,7 +85,7 @@ struct TurnTable: Sendable {
 
   mutating func execute(_ request: TurnRequest, of client: LockClient, _ now: Int64) {
     switch request.kind {
-    case .take(let wait): take(request, wait, client, now)
+    case .take(let wait), .retake(let wait): take(request, wait, client, now)
     case .end(let version):
       let name = held.removeValue(forKey: request.token) ?? request.name
       change(name, now) { _, entry in
@@ -84,11 +98,14 @@ struct TurnTable: Sendable {
   private mutating func take(
     _ request: TurnRequest, _ wait: Int64?, _ client: LockClient, _ now: Int64
   ) {
+    let isRepeated = request.kind == .retake(waitMilliseconds: wait)
     change(request.name, now) { table, entry in
       let waiter = Waiter(
         client: client, token: request.token, beganMilliseconds: now,
         limitMilliseconds: wait.map { now + min($0, Self.waitMillisecondsMax) },
-        hasWaited: entry.holder != nil || !entry.waiters.isEmpty)
+        hasWaited: entry.holder != nil || !entry.waiters.isEmpty
+          || isRepeated && !entry.isAvailable,
+        awaitsMaster: isRepeated)
       if wait == nil, waiter.hasWaited { return table.answer(waiter, Self.busy) }
       guard entry.waiters.count < Self.waitersPerSessionMax else {
         return table.answer(waiter, Self.proceed(from: 0))
@@ -163,7 +180,8 @@ struct TurnTable: Sendable {
     _ isAvailable: @escaping @Sendable (LockName) -> Bool, _ now: Int64
   ) {
     self.isAvailable = isAvailable
-    for name in entries.keys.filter({ !isAvailable($0) }).sorted() { change(name, now) { _, _ in } }
+    let changed = entries.filter { $1.isAvailable != isAvailable($0) }
+    for name in changed.keys.sorted() { change(name, now) { _, _ in } }
   }
 
   /// Lets all requests continue, now and from now on.
@@ -182,13 +200,14 @@ struct TurnTable: Sendable {
     if let holder = entry.holder, holder.untilMilliseconds <= now {
       (entry.holder, held[holder.token]) = (nil, nil)
     }
+    entry.setAvailable(isAvailable(name), now)
     body(&self, &entry)
     if isStopping { dismiss(&entry, Self.proceed(from: .max)) { _ in true } }
-    if !isAvailable(name) {
-      entry.ends = []
-      dismiss(&entry, Self.unavailable) { _ in true }
+    if !entry.isAvailable {
+      dismiss(&entry, Self.unavailable) { !$0.awaitsMaster || $0.limitMilliseconds == nil }
+    } else if entry.attempt == nil {
+      beginCall(&entry, name, now)
     }
-    if entry.attempt == nil { beginCall(&entry, name, now) }
     guard entry.attempt != nil || entry.holder != nil || !entry.waiters.isEmpty else { return }
     let due = entry.dueMilliseconds
     if due < entry.indexedMilliseconds {
