@@ -34,6 +34,8 @@ jobs:
           - conformance
           - recipes
           - apps
+          - real-apps
+          - frameworks
           - systemd
           - containers
           - alerts

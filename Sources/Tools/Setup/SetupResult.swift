@@ -41,7 +41,8 @@ extension SetupRequest {
     let servers = try await discovery.run()
     let survey = Survey(
       self, sentinels: discovery.sentinels, redis: discovery.redis, target: discovery.target)
-    return (discovery, try await survey.facts(about: servers))
+    let facts = try await survey.facts(about: servers)
+    return (discovery, facts)
   }
 
   /// Each attempt discovers the servers again, because a replica may have connected meanwhile.
