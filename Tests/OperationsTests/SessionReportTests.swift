@@ -20,6 +20,9 @@ struct SessionReportTests {
     let event = JournalEvent(.incident(try incident(.logout, user: "a\nb"), pid: 7), leftOut: 0)
     let text = #"revoked 2 sessions of user "a\nb" in namespace shop: pid 7 logged the user out"#
     #expect(event.kind == .sessionsRevoked && event.message.hasPrefix(text))
+    var others = try incident(.logout)
+    others.sparesOne = true
+    #expect(JournalEvent(.incident(others, pid: 7), leftOut: 0).message.hasSuffix("devices out"))
   }
 
   @Test func anEventNamesTheRefusedRouteAndTheHolder() throws {

@@ -116,7 +116,7 @@ package enum Event: String, Sendable, CaseIterable {
   case everybodyLoggedOut = "30ea0f9d17b1438cae86b73b0fd9223e"
   /// Sessions of one user were revoked or evicted.
   case sessionsRevoked = "3f48b1c88387abba62b6883804f72752"
-  /// A request was refused because another one held its session's lock.
+  /// A request was refused because another one had locked or changed its session.
   case sessionBusy = "0685b22d354b565d03e4636e5dc5cf47"
   /// A session was used from an address that it is not bound to.
   case bindingMismatch = "7f1713fcee1b4562832db3f4706447aa"

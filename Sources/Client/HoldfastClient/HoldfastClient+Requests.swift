@@ -16,6 +16,8 @@ extension HoldfastClient {
     let exemptKeys: [String]
     let lockWait: Duration
     let route: String
+    /// The route as operators may see it.
+    let label: String
     let report: Report
   }
 
@@ -39,10 +41,10 @@ extension HoldfastClient {
     report: @escaping Report
   ) async throws -> Opened {
     try await releasingIfCancelled(id, token: \.token) { [self] in
-      try await open(waiting: wait, report: report) { wait in
-        var words = Words(
-          "SESSION.LOCK", id.text, "TTL", "\(ttl.milliseconds)", "WAIT", Self.text(of: wait),
-          "ROUTE", label, "NONCE", SessionID.random().text, "OPEN", "SLIDE", Self.slideSeconds)
+      try await open(waiting: wait, report: report) { now in
+        var words = Words("SESSION.LOCK", id.text, "TTL", "\(ttl.milliseconds)", "LABEL", label)
+        words.all += Self.waitOptions(now, of: wait)
+        words.all += Words("NONCE", SessionID.random().text, "OPEN", "SLIDE", Self.slideSeconds).all
         words.add("IP", address)
         return words
       }
@@ -74,11 +76,11 @@ extension HoldfastClient {
     guard let check else { return _ = try await command(words.all, isRepeatable: true) }
     let keys = check.exemptKeys.map { String(decoding: JSONObject.quoted($0), as: UTF8.self) }
     words.all += Words("CHECK", "LASTWINS", "[\(keys.joined(separator: ","))]").all
-    words.add("ROUTE", check.route)
+    words.all += Words("ROUTE", check.route, "LABEL", check.label).all
     _ = try await observed(words.all) {
       let command = { (wait: Duration?) in
         var words = words
-        words.add("WAIT", Self.text(of: wait))
+        words.all += Self.waitOptions(wait, of: check.lockWait)
         return words
       }
       do {
@@ -90,8 +92,10 @@ extension HoldfastClient {
     }
   }
 
-  private static func text(of wait: Duration?) -> String {
-    wait.map { "\($0.milliseconds)" } ?? "LATER"
+  /// - Parameter wait: Nil for the first attempt, which leaves the `total` wait to the second.
+  private static func waitOptions(_ wait: Duration?, of total: Duration) -> [[UInt8]] {
+    guard let wait else { return Words("WAIT", "0", "LATER", "\(total.milliseconds)").all }
+    return Words("WAIT", "\(wait.milliseconds)").all
   }
 
   /// Sends a command without a wait first, so that only a command that has to wait occupies one of

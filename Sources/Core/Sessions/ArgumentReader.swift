@@ -69,7 +69,6 @@ struct ArgumentReader {
     return word
   }
 
-  /// Drivers recognize an older daemon by this text.
   static let invalidOption = "is not a valid option"
 
   func unknown(_ allowed: String) -> CommandError {
@@ -103,12 +102,10 @@ struct ArgumentReader {
     try number(of: "WAIT", in: 0...3_600_000, unit: "milliseconds")
   }
 
-  /// Consumes `LATER` as the value of `WAIT`. It means no wait, from a client that repeats a
-  /// refused command with one. Such a refusal does not reach a visitor, so it is not reported.
-  mutating func later() -> Bool { keyword(["LATER"]) != nil }
-
-  static func isLater(_ value: [UInt8]?) -> Bool {
-    value.map { String(decoding: $0, as: UTF8.self).uppercased() } == "LATER"
+  /// Reads the value of `LATER`, and returns whether the client is going to wait again if the lock
+  /// is held. Such a refusal does not reach a visitor, so it is not reported.
+  mutating func waitsLater() throws(CommandError) -> Bool {
+    try number(of: "LATER", in: 0...Int64.max, unit: "milliseconds") > 0
   }
 
   mutating func route(of option: String) throws(CommandError) -> AppRoute {

@@ -103,16 +103,18 @@ public final class SessionCommand: Sendable {
     SessionCommand(
       .set,
       "id data [VERSION v] [MERGE base [CHECK [LASTWINS json] [DRYRUN]]] [TOKEN t] [KEEPTTL] "
-        + "[UNLOCK] [WAIT ms] [ROUTE route] [NONCE hex]", 3...21, writes: true,
+        + "[UNLOCK] [WAIT ms] [LATER ms] [ROUTE route] [LABEL name] [NONCE hex] [OVERLAP key]",
+      3...27, writes: true,
       "Replaces the data of a live session and returns its version. VERSION requires that "
         + "version, and TOKEN requires the lock. With MERGE, a version conflict is resolved by "
         + "applying the top-level differences between the JSON objects base and data to the "
         + "stored data. Unchanged data keeps its version. Extends the idle timeout unless "
         + "KEEPTTL is given. UNLOCK releases the lock or turn of TOKEN if the write succeeds. "
         + "CHECK refuses to overwrite another request's change, except to the keys in LASTWINS. "
-        + "DRYRUN only checks. WAIT waits for another request's lock. ROUTE names the route for "
-        + "turns. A retry with the same NONCE gets the first attempt's result. Errors: "
-        + "NOSESSION, CONFLICT, LOCKBUSY, LOCKLOST, TOOBIG."),
+        + "DRYRUN only checks. WAIT waits for another request's lock. LATER and LABEL are as "
+        + "in SESSION.LOCK. ROUTE names the route for turns. A retry with the same NONCE gets the "
+        + "first attempt's result. OVERLAP writes nothing, and reports a conflict that the client "
+        + "has found. Errors: NOSESSION, CONFLICT, LOCKBUSY, LOCKLOST, TOOBIG."),
     SessionCommand(
       .touch, "id [IP addr] [IDLE s] [ABSOLUTE s] [META json]", 2...10, writes: true,
       "Extends the idle timeout and applies the given options. ABSOLUTE counts from now. "
@@ -185,14 +187,15 @@ public final class SessionCommand: Sendable {
         + "scan is complete. After a failover, start again without CURSOR."),
     SessionCommand(
       .lock,
-      "id [TTL ms] [WAIT ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms] [NONCE hex] "
-        + "[ROUTE name] [GET|OPEN [option ...]]", 2...26, writes: true,
+      "id [TTL ms] [WAIT ms] [LATER ms] [RETRIES n] [SCOPE PROCESS|CONNECTION] [RENEW ms] "
+        + "[NONCE hex] [LABEL name] [GET|OPEN [option ...]]", 2...28, writes: true,
       "Locks a session. Returns a token and a fencing number. RENEW keeps extending the lock for "
         + "up to that time, while its owner holds it. GET comes last, and takes the options of "
         + "SESSION.GET. If the session could be read without another round trip, the reply ends "
         + "with it. OPEN also waits out a failover, and replies like SESSION.GET with TURN. A "
-        + "retry with the same NONCE recovers its own lock. ROUTE names the request for "
-        + "operators. Errors: LOCKBUSY, NOMASTER."),
+        + "retry with the same NONCE recovers its own lock. LABEL names the request for "
+        + "operators. LATER is how long the client waits in further commands, so that only its "
+        + "last refusal is counted. Errors: LOCKBUSY, NOMASTER."),
     SessionCommand(
       .extend, "id token ms", 4...4, writes: true,
       "Sets the TTL of a lock. Returns 1, or 0 if the token does not hold the lock."),

@@ -25,6 +25,8 @@ package struct SessionIncident: Sendable, Equatable {
   package var route: String?
   /// The refusal's text, which names the lock's holder.
   package var cause = ""
+  /// Whether a logout has kept one device logged in.
+  package var sparesOne = false
 
   package init(_ kind: Kind, in namespace: Namespace) {
     (self.kind, self.namespace) = (kind, namespace)
@@ -36,12 +38,17 @@ package struct SessionIncident: Sendable, Equatable {
     switch command {
     case .destroy: found = (.destroyed, reply.field("count")?.integerValue)
     case .kill: found = (.killed, reply.field("count")?.integerValue)
-    case .logoutAll: found = (.logout, reply.field("count")?.integerValue)
+    case .logoutAll:
+      found = (.logout, reply.field("count")?.integerValue)
+      sparesOne = ((copy work) as? UserLogout)?.sparesOne ?? false
     case .create, .import, .regenerate:
       found = (.evicted, reply.field("evicted")?.elements.map { Int64($0.count) })
-    case .set where reply.errorWord != .lockBusy: return nil
-    case .set where reply == .stillLocked: found = (.lock, work.isRepeatedIfLocked ? 0 : 1)
-    case .set: found = (reply == .idReplaced ? .newID : .conflict, 1)
+    case .set:
+      guard reply.errorWord == .lockBusy, let options = ((copy work) as? SessionSet)?.parallel
+      else { return nil }
+      let kind: Kind = reply == .stillLocked() ? .lock : reply == .idReplaced ? .newID : .conflict
+      found = (kind, kind == .lock && options.waitsLater ? 0 : 1)
+      route = options.label.map(Self.label)
     case .get, .touch, .bind, .list, .attach, .login, .stats, .sweep, .lock, .extend, .unlock,
       .help:
       return nil
@@ -49,7 +56,7 @@ package struct SessionIncident: Sendable, Equatable {
     guard let count = found.count, count > 0, let subject = work.subject else { return nil }
     (kind, self.count) = (found.kind, count)
     (namespace, user) = Namespace.split(user: subject)
-    cause = Self.cause(of: reply)
+    explain(reply)
   }
 
   /// Describes the refusal of a `SESSION.LOCK`. Returns nil for another command, or if the client
@@ -66,18 +73,21 @@ package struct SessionIncident: Sendable, Equatable {
       return (request.namespace, Dictionary(options) { first, _ in first })
     }
     guard let (namespace, options) = found,
-      refusal.errorWord != .lockBusy || !ArgumentReader.isLater(options["WAIT"])
+      refusal.errorWord != .lockBusy
+        || options["LATER", default: []].allSatisfy({ $0 == UInt8(ascii: "0") })
     else { return nil }
     self.init(.lock, in: namespace)
-    (self.user, route, cause) = (user, options["ROUTE"].map(Self.label), Self.cause(of: refusal))
+    (self.user, route) = (user, options["LABEL"].map(Self.label))
+    explain(refusal)
   }
 
-  /// A client's name for a route, as a short line of text.
-  static func label(_ route: [UInt8]) -> String {
-    String(decoding: route.prefix(100).map { $0 < 0x20 || $0 == 0x7F ? 0x3F : $0 }, as: UTF8.self)
+  /// Takes the cause from the error that the client gets.
+  package mutating func explain(_ reply: SessionReply) {
+    if case .error(let text) = reply { cause = String(text.drop { $0 != " " }.dropFirst()) }
   }
 
-  private static func cause(of reply: SessionReply) -> String {
-    if case .error(let text) = reply { String(text.drop { $0 != " " }.dropFirst()) } else { "" }
+  /// A client's name for a route or a key, as a short line of text.
+  static func label(_ name: [UInt8]) -> String {
+    String(decoding: name.prefix(100).map { $0 < 0x20 || $0 == 0x7F ? 0x3F : $0 }, as: UTF8.self)
   }
 }

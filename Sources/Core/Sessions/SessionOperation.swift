@@ -213,6 +213,9 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// The lock to release after a successful write.
   package var lockRelease: LockRelease? { work.lockRelease }
 
+  /// Nil unless this is a save that has found another request's lock held.
+  package var lockWait: BlockedSave.Wait? { work.lockWait }
+
   /// The turn that a read asks for.
   package var turnOption: TurnOption? { work.turnOption }
 

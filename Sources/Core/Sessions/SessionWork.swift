@@ -43,8 +43,7 @@ protocol SessionWork: Sendable {
   func outcome(of reply: SessionReply) -> SaveOutcome
   /// The stored form of the user whom its ``SessionIncident`` concerns. The user's ID may be empty.
   var subject: [UInt8]? { get }
-  /// The option `WAIT LATER`.
-  var isRepeatedIfLocked: Bool { get }
+  var lockWait: BlockedSave.Wait? { get }
 }
 
 extension SessionWork {
@@ -74,7 +73,7 @@ extension SessionWork {
   var lockRelease: LockRelease? { nil }
   var turnOption: TurnOption? { nil }
   var subject: [UInt8]? { nil }
-  var isRepeatedIfLocked: Bool { false }
+  var lockWait: BlockedSave.Wait? { nil }
   func outcome(of reply: SessionReply) -> SaveOutcome {
     SaveOutcome(writingRoute: nil, turnEnd: nil)
   }

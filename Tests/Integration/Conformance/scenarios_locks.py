@@ -26,9 +26,14 @@ def expect_busy(site, browser):
            "the status, Retry-After and a cookie header")
 
 
+def option(command, name):
+    """The value of a numeric option, whose default is 0."""
+    return command[command.index(name) + 1] if name in command else b"0"
+
+
 def has_waiter(site):
     """Whether a request has begun to wait for the lock since the recorder was last emptied."""
-    if not any(command[0] == b"SESSION.LOCK" and command[command.index(b"WAIT") + 1] not in (b"0", b"LATER")
+    if not any(command[0] == b"SESSION.LOCK" and option(command, b"WAIT") != b"0"
                for command in site.recorder.commands):
         return False
     # The daemon reads the session when the command arrives. These round trips to Redis let that read finish.
@@ -62,11 +67,15 @@ def a_busy_session_names_its_user_and_routes(site):
     with ThreadPoolExecutor(1) as pool, site.paused(browser.copy(), [["user"]]):
         expect_busy(site, browser)
         waiting = queue(site, pool, browser.copy(route="/patient"), ["user"])
-        waits = [command[command.index(b"WAIT") + 1] for command in site.recorder.take() if b"OPEN" in command]
+        waits = [(option(command, b"WAIT"), option(command, b"LATER"))
+                 for command in site.recorder.take() if b"OPEN" in command]
         rows = [dict(zip(row[::2], row[1::2], strict=True)) for row in site.lab.ask("HOLDFAST.LOCKS")]
     [row] = [row for row in rows if row[b"user"] == user.encode()]
     expect([route[:3] for route in (row[b"route"], *row[b"waiting-routes"])], [b"GET"] * 2, "the routes' methods")
-    expect((results(waiting), b"0" in waits), ([user], False), "the result, and an attempt that counts as a refusal")
+    expect((results(waiting), (b"0", b"0") in waits), ([user], False),
+           "the result, and an attempt that counts as a refusal")
+    expect([each for each in waits if each[1] == b"0" and int(each[0]) < 19_000], [],
+           "the parts of a 20 s wait that count as its end")
     topology.wait_until("the holder and the route in the log", lambda: " ms ago. Route: GET" in browser.app.log(), 10.0)
 
 

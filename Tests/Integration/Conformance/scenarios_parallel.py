@@ -4,6 +4,7 @@ import datetime
 import functools
 import json
 import random
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 from browser import expect
@@ -62,6 +63,20 @@ def parallel_changes_of_one_key_fail_the_later_save(site):
 
 
 @scenario(daemon=True, unless="locks")
+def parallel_changes_that_conflict_are_reported_to_the_operator(site):
+    user = site.new_user()
+    # Events are rate-limited, and other scenarios cause few on this daemon.
+    browser = site.logged_in(user, site.app(url=site.lab.second_socket))
+    browser.do(["set", "cart", ""])
+    with site.paused(browser.copy(route="/unlocked"), [["append", "cart", "a"]]) as slow:
+        browser.do(["append", "cart", "b"])
+    expect(slow.result().status, 503, "the status")
+    event = re.compile(rf'refused a request to GET.* of user "[^"]*{user}".* changed the key "cart"')
+    topology.wait_until("the route, the user and the key in the daemon's log",
+                        lambda: event.search(site.lab.processes.log_of("second", 200)), 10.0)
+
+
+@scenario(daemon=True, unless="locks")
 def parallel_changes_that_agree_are_no_conflict(site):
     browser, other = shopper(site, ["set", "notice", "1"], ["set", "seen", now(-600)], ["set", "free", "1"])
     both = ["delete", "notice"], ["set", "locale", "en"]
@@ -92,15 +107,20 @@ def parallel_requests_of_a_route_that_only_reads_take_one_command(site):
 
 @scenario(daemon=True, unless="locks")
 def parallel_changes_wait_for_a_route_that_locks(site):
-    browser = site.browser(recorded_app(site))
+    user = site.new_user()
+    browser = site.logged_in(user, recorded_app(site))
     browser.do(["set", "cart", ""])
+
+    def waiting_methods():
+        rows = [dict(zip(row[::2], row[1::2], strict=True)) for row in site.lab.ask("HOLDFAST.LOCKS")]
+        return [(row[b"waiters"], route[:3]) for row in rows if row[b"user"] == user.encode()
+                for route in row[b"waiting-routes"]]
+
     with ThreadPoolExecutor(2) as pool, site.paused(browser.copy(route="/listed"), [["append", "cart", "a"]]) as holder:
         expect(browser.get("cart"), "", "the cart during the lock")
-        site.recorder.take()
         changes = [pool.submit(browser.copy(route="/unlocked").request, step)
                    for step in (["append", "cart", "b"], ["set", "other", "1"])]
-        topology.wait_until("both saves", lambda: 2 <= len(
-            {command[2] for command in site.recorder.commands if command[0] == b"SESSION.SET"}), 20.0)
+        topology.wait_until("both saves in the list of locks", lambda: waiting_methods() == [(2, b"GET")], 20.0)
     expect([each.result().status for each in (holder, *changes)], [200, 503, 200], "the statuses")
     expect(browser.do(["get", "cart"], ["get", "other"]), ["a", "1"], "the session")
 

@@ -55,9 +55,9 @@ final class SimulatedLocks {
   private func handle(_ action: Action, _ now: Int64) {
     switch action {
     case .lock(let ask):
-      if clients.last != ask.client { clients.append(ask.client) }
-      let client = LockClient(
-        connection: UInt64(clients.count - 1), position: ask.position, process: 1)
+      let index = clients.lastIndex(of: ask.client) ?? clients.count
+      if index == clients.count { clients.append(ask.client) }
+      let client = LockClient(connection: UInt64(index), position: ask.position, process: 1)
       locks.execute(ask, of: client, nowMilliseconds: now, random: &random)
     case .callAnswered(let ticket, let reply):
       locks.answered(ticket, reply, nowMilliseconds: now, random: &random)

@@ -20,16 +20,20 @@ import Testing
     host.rig.notes.compactMap { if case .incident(let incident, _) = $0 { incident } else { nil } }
   }
 
+  private static func locks(_ host: SteppedHost) -> [[String: RESPValue]] {
+    host.call("HOLDFAST.LOCKS").reply.elements?.compactMap(\.dictionary) ?? []
+  }
+
   @Test(arguments: SteppedHost.Mode.allCases)
   func aBusyLockNamesItsHolderAndItsWaiters(mode: SteppedHost.Mode) async throws {
     try await SteppedHost.with(mode) { host in
       Self.call(host, "CREATE {} ID \(Self.id) USER ann")
-      Self.call(host, "LOCK \(Self.id) TTL 60000 ROUTE /export OPEN")
+      Self.call(host, "LOCK \(Self.id) TTL 60000 LABEL /export OPEN")
       host.pass(milliseconds: 200)
       let waiter = host.rig.connect()
-      host.rig.push(waiter, "SESSION.IN shop SESSION.LOCK \(Self.id) WAIT 300 ROUTE /pay OPEN")
+      host.rig.push(waiter, "SESSION.IN shop SESSION.LOCK \(Self.id) WAIT 300 LABEL /pay OPEN")
       host.settle()
-      let row = try #require(host.call("HOLDFAST.LOCKS").reply.elements?.first?.dictionary)
+      let row = try #require(Self.locks(host).first)
       #expect(["namespace", "user", "route"].map { row[$0]?.text } == ["shop", "ann", "/export"])
       #expect(row["age"] == .integer(200) && row["waiting-routes"]?.elements == [.text("/pay")])
       #expect(FakeClient.text(host.reply(to: waiter).reply).hasSuffix("/export took it 500 ms ago"))
@@ -37,6 +41,67 @@ import Testing
       #expect(incident.kind == .lock && incident.namespace.text == "shop")
       #expect(incident.user == Array("ann".utf8) && incident.route == "/pay")
       #expect(!"\(row) \(incident.cause)".contains(Self.id))
+    }
+  }
+
+  @Test(arguments: SteppedHost.Mode.allCases, [false, true])
+  func aSaveIsListedWhileItWaitsForALock(mode: SteppedHost.Mode, isReleased: Bool) async throws {
+    try await SteppedHost.with(mode) { host in
+      Self.call(host, "CREATE {} ID \(Self.id) USER ann")
+      let token = Self.call(host, "LOCK \(Self.id) TTL 60000 LABEL /export").elements?.first?.text
+      let waiter = host.rig.connect()
+      host.rig.push(
+        waiter, "SESSION.IN shop SESSION.SET \(Self.id) a WAIT 300 ROUTE /pay/secret LABEL /pay")
+      host.settle()
+      let row = try #require(Self.locks(host).first)
+      #expect(["user", "route"].map { row[$0]?.text } == ["ann", "/export"])
+      #expect(row["waiters"] == .integer(1) && row["waiting-routes"]?.elements == [.text("/pay")])
+      if isReleased {
+        Self.call(host, "UNLOCK \(Self.id) \(try #require(token))")
+        #expect(host.reply(to: waiter).reply == .integer(2))
+        #expect(Self.locks(host).isEmpty && Self.logged(host).isEmpty)
+        return
+      }
+      #expect(FakeClient.text(host.reply(to: waiter).reply).contains("; /export took it "))
+      let incident = try #require(Self.logged(host).first)
+      #expect(incident.user == Array("ann".utf8) && incident.route == "/pay")
+      #expect(incident.cause.contains("/export took it") && !"\(incident)".contains("secret"))
+    }
+  }
+
+  @Test(arguments: [#"{"n":2} VERSION 1 MERGE {"n":0} CHECK"#, "unused OVERLAP n"])
+  func aConflictIsLoggedForEachUser(save: String) async throws {
+    try await SteppedHost.with(.sentinel) { host in
+      for user in ["ann", "ann", "bob"] {
+        let id = Self.call(host, #"CREATE {"n":0} USER \#(user)"#).elements?.first?.text ?? ""
+        Self.call(host, #"SET \#(id) {"n":1}"#)
+        #expect(
+          FakeClient.text(Self.call(host, "SET \(id) \(save) LABEL /add")).hasPrefix("-LOCKB"))
+        #expect(Self.call(host, "GET \(id)").elements?.first?.text == #"{"n":1}"#)
+      }
+      #expect(host.rig.worker.statistics.incidents["shop", .conflict] == 3)
+      #expect(Self.logged(host).map { String(decoding: $0.user, as: UTF8.self) } == ["ann", "bob"])
+      #expect(Self.logged(host).allSatisfy { $0.route == "/add" && $0.cause.contains(#"key "n""#) })
+    }
+  }
+
+  @Test func manyRefusalsAreBoundedAndHideNoLogout() async throws {
+    try await SteppedHost.with(.sentinel) { host in
+      Self.call(host, "CREATE {} ID \(Self.id) USER ann")
+      for route in 0..<100 { Self.call(host, "SET \(Self.id) unused LABEL /\(route) OVERLAP n") }
+      Self.call(host, "LOGOUTALL ann")
+      #expect(Self.logged(host).map(\.kind) == Array(repeating: .conflict, count: 64) + [.logout])
+    }
+  }
+
+  @Test func aLogoutOfOtherDevicesIsDistinguished() async throws {
+    try await SteppedHost.with(.sentinel) { host in
+      for (user, option) in [("ann", " EXCEPT \(Self.id)-ann"), ("bob", "")] {
+        Self.call(host, "CREATE {} ID \(Self.id)-\(user) USER \(user)")
+        Self.call(host, "CREATE {} USER \(user)")
+        Self.call(host, "LOGOUTALL \(user)\(option)")
+      }
+      #expect(Self.logged(host).map(\.sparesOne) == [true, false])
     }
   }
 
@@ -50,7 +115,8 @@ import Testing
       var token: String?
       var (refusals, lockRefusals) = (UInt64(0), UInt64(0))
       for _ in 0..<40 {
-        let wait = ["LATER", "0", "30"][Int.random(in: 0..<3, using: &random)]
+        let wait = ["0 LATER 30", "30 LATER 1", "0", "30 LATER 0"][
+          .random(in: 0..<4, using: &random)]
         let choice = Int.random(in: 0..<5, using: &random)
         if choice == 0, let held = token.take() {
           Self.call(host, "UNLOCK \(Self.id) \(held)")
@@ -61,7 +127,8 @@ import Testing
         let reply = Self.call(host, choice < 3 ? lock : save)
         token = token ?? reply.elements?[6].text
         let text = FakeClient.text(reply)
-        let isRepeated = wait == "LATER" && text.contains("the lock is held")
+        #expect(Self.locks(host).allSatisfy { $0["waiters"] == .integer(0) }, "seed \(seed)")
+        let isRepeated = !["0", "30 LATER 0"].contains(wait) && text.contains("the lock is held")
         guard text.hasPrefix("-LOCKBUSY"), !isRepeated else { continue }
         refusals += 1
         if choice < 3 { lockRefusals += 1 }

@@ -54,7 +54,7 @@ import Testing
     try await withSessions { _, runner in
       for values in Self.conflicts {
         let (reply, data) = try Self.save(values, runner)
-        #expect(reply == .overlap(quotedName: bytes(#""key""#)[...]), "\(values)")
+        #expect(reply == .overlap(name: bytes("key")), "\(values)")
         #expect(data == Self.object(values.theirs, #""a":1"#))
         #expect(try Self.save(values, runner, "DRYRUN").reply == reply)
         #expect(
@@ -113,7 +113,7 @@ import Testing
         try runner.run("SET", id, data, "VERSION", "1", "MERGE", "{}", "CHECK", "WAIT", wait)
       }
       try hold("other:1")
-      #expect(try save(#"{"a":1}"#, "30") == .stillLocked)
+      #expect(try save(#"{"a":1}"#, "30") == .stillLocked())
       #expect(try save(#"{"seen":1799222400}"#, "0") == .value(.integer(2)))
       runner.beforeCall = { _ in if runner.calls.count == 4 { try hold("freed:other:1") } }
       #expect(try save(#"{"a":1}"#, "60000") == .value(.integer(3)))

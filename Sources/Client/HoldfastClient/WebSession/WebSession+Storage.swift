@@ -120,7 +120,7 @@ extension WebSession {
     guard let client else { return try await writeToOtherStore(stored) }
     let check = HoldfastClient.Check(
       exemptKeys: SessionValues.reservedKeys + settings.lastWriteWins, lockWait: lockWait,
-      route: route.name, report: report)
+      route: route.name, label: route.label, report: report)
     try await client.save(
       stored.id, values.object.bytes, base: stored.base.object.bytes, version: stored.version,
       token: lock?.token, check: isChecked ? check : nil)

@@ -21,6 +21,8 @@ package struct HostAsk: Sendable, Equatable {
   package var turn: TurnRequest?
   /// Set instead of ``arguments`` to name a lock's user. There is no answer.
   package var user: LockUser?
+  /// Set instead of ``arguments`` to report a save that has found the lock held.
+  package var save: BlockedSave?
 }
 
 extension LockTable {
@@ -30,6 +32,7 @@ extension LockTable {
     random: inout some RandomNumberGenerator
   ) {
     if let user = ask.user { return note(user) }
+    if let save = ask.save { return execute(save, of: client, nowMilliseconds: now) }
     if let turn = ask.turn { return execute(turn, of: client, nowMilliseconds: now) }
     execute(
       ask.arguments, of: client, isExecuted: ask.isExecuted, nowMilliseconds: now, random: &random)

@@ -43,6 +43,7 @@ struct HostCommands: WorkerComponent {
     case .lock(let arguments): (ask.arguments, client.hasLocks) = (arguments, true)
     case .turn(let turn): ask.turn = turn
     case .user(let user): ask.user = user
+    case .save(let save): ask.save = save
     }
     context.outbox.append(.lock(ask))
   }

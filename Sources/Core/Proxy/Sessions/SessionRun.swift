@@ -76,6 +76,10 @@ final class SessionRun {
   @Rare var opening: SessionOpening?
   /// For a command that opens a session with its lock, the user that the read has found.
   @Rare var lockUser: LockUser?
+  /// Whether the host lists this save as waiting for a lock.
+  var isListedAsWaiter = false
+  /// The refusal of a save, while the host names the lock's holder.
+  @Rare var refusal: SessionIncident?
   /// The reply to a `SESSION.SET` or an opening, while the host releases the lock.
   @Rare var savedReply: SessionReply?
   /// In a cluster: the shards that have answered the command's calls.

@@ -14,8 +14,15 @@ extension SessionRunner {
         clusterCalls == nil
         ? run.appliedGeneration == route(client).view.generation : run.isAppliedOnShards
       learn(from: operation, answer, isApplied: isApplied)
-      if let incident = operation.incident(in: answer) { report(incident, of: client) }
       if operation.command.kind == .set { noteSave(operation.outcome(of: answer), of: client) }
+      if run.isListedAsWaiter { hostCommands.ask(.save(.finished), of: client, position) }
+      if let incident = operation.incident(in: answer) {
+        if incident.kind == .lock, let wait = operation.lockWait {
+          (run.refusal, run.wait, run.call) = (incident, .host, nil)
+          return hostCommands.ask(.save(.refused(wait)), of: client, position)
+        }
+        report(incident, of: client)
+      }
       if case .value = answer, let release = operation.lockRelease {
         run.savedReply = answer
         return hostCommands.finish(release, of: client, position, run)

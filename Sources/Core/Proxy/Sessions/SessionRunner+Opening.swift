@@ -43,6 +43,10 @@ extension SessionRunner {
 
   func hostAnswered(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply)
   {
+    if var refusal = run.refusal {
+      refusal.explain(answer)
+      report(refusal, of: client)
+    }
     guard run.opening != nil else { return finishRun(client, position, run, answer) }
     carryOut(run.opening?.answered(answer, at: moment), client, position, run)
   }

@@ -17,25 +17,35 @@ extension SessionRunner {
     if word == .lockBusy { report(incident, of: client) }
   }
 
+  /// Tells the host once that a paused save is waiting for a lock.
+  func listIfBlocked(_ run: SessionRun, _ client: Client, _ position: UInt64) {
+    guard !run.isListedAsWaiter, let wait = run.operation?.lockWait else { return }
+    run.isListedAsWaiter = true
+    hostCommands.ask(.save(.waiting(wait)), of: client, position)
+  }
+
   func report(_ incident: SessionIncident, of client: Client) {
     context.meter.noticed(incident)
-    // A visitor's own logout is routine, and only the app's log can name a conflict's route.
-    guard [.lock, .killed, .logout, .evicted].contains(incident.kind) else { return }
+    // A visitor's own logout is routine.
+    guard incident.kind != .destroyed else { return }
     log(.incident(incident, pid: client.peer?.pid ?? 0))
   }
 
   /// Logs at most one event per subject every ten seconds.
   func log(_ note: SessionNote) {
     let subject: String
+    var isRefusal = false
     switch note {
     case .bindingMismatch(let handle, _, _):
       context.meter.mismatchedBinding()
       subject = handle
     case .incident(let incident, _):
+      isRefusal = incident.kind.isRefusal
       let user = String(decoding: incident.user, as: UTF8.self)
-      subject = "\(incident.kind) \(incident.namespace.text) \(incident.route ?? user)"
+      subject = "\(incident.kind) \(incident.namespace.text) \(incident.route ?? "") \(user)"
     }
-    guard let leftOut = context.meter.notes.admits(session: subject, at: now) else { return }
+    guard let leftOut = context.meter.notes.admits(session: subject, isRefusal: isRefusal, at: now)
+    else { return }
     context.outbox.append(.sessionNote(note, leftOut: leftOut))
   }
 }

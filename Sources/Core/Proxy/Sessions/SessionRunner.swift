@@ -77,6 +77,7 @@ final class SessionRunner: WorkerComponent {
       run.call = nil
       run.wait = .time(now + milliseconds)
       backlog.wait(client, position)
+      listIfBlocked(run, client, position)
     }
   }
 

@@ -4,6 +4,8 @@
 struct LogThrottle {
   private var clients = NoteLimiter(countMax: 64)
   private var sessions = NoteLimiter(countMax: 64)
+  /// Separate, so that a wave of refused requests does not hide who was logged out.
+  private var refusals = NoteLimiter(countMax: 64)
   private(set) var isPoolExhausted = false
   private var movedCount = 0
 
@@ -13,8 +15,8 @@ struct LogThrottle {
 
   /// Returns how many session events were suppressed since the last one, or nil to suppress this
   /// one.
-  mutating func admits(session handle: String, at now: Int64) -> Int? {
-    sessions.admit(handle, at: now)
+  mutating func admits(session subject: String, isRefusal: Bool, at now: Int64) -> Int? {
+    isRefusal ? refusals.admit(subject, at: now) : sessions.admit(subject, at: now)
   }
 
   /// Whether the pool's state has changed and the change may be logged.

@@ -66,6 +66,7 @@ struct UserLogout: Procedure {
   }
 
   var subject: [UInt8]? { user }
+  var sparesOne: Bool { except != nil || !spared.isEmpty }
 
   var remainder: (any SessionWork)? {
     left > 0 ? IndexCleanup(flow: Flow(context), user: user) : nil

@@ -6,13 +6,17 @@ extension SessionSet {
   /// The options that concern the other requests of the session.
   struct Parallel: Sendable {
     var route: AppRoute?
+    /// The route as operators may see it. It is decoded only if it is reported.
+    var label: [UInt8]?
     /// The turn that a successful write ends.
     var turn: TurnToken?
     /// How long a change waits for another request's lock. Nil if it ignores the lock.
     var waitMilliseconds: Int64?
-    /// The client repeats the save with a wait if the session is locked.
+    /// The client repeats the save if the session is still locked.
     var waitsLater = false
     var isDryRun = false
+    /// The key of a conflict that the client has found itself, in data that is not JSON.
+    var overlap: [UInt8]?
   }
 }
 
@@ -39,12 +43,14 @@ extension SessionContext {
       case "DRYRUN": parallel.isDryRun = true
       case "NONCE": saveID = try reader.nonce()
       case "ROUTE": parallel.route = try reader.route(of: option)
-      case "WAIT":
-        parallel.waitsLater = reader.later()
-        parallel.waitMilliseconds = parallel.waitsLater ? 0 : try reader.wait()
+      case "LABEL": parallel.label = try reader.value(of: option)
+      case "WAIT": parallel.waitMilliseconds = try reader.wait()
+      case "LATER": parallel.waitsLater = try reader.waitsLater()
+      case "OVERLAP": parallel.overlap = try reader.value(of: option)
       default:
         throw reader.unknown(
-          "VERSION, TOKEN, KEEPTTL, MERGE, UNLOCK, CHECK, LASTWINS, DRYRUN, NONCE, ROUTE, WAIT")
+          "VERSION, TOKEN, KEEPTTL, MERGE, UNLOCK, CHECK, LASTWINS, DRYRUN, NONCE, ROUTE, LABEL, "
+            + "WAIT, LATER, OVERLAP")
       }
     }
     guard base == nil || condition.version != nil else {

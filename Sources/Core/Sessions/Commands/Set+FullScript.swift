@@ -103,7 +103,7 @@ extension SessionSet {
   private mutating func awaitRelease() -> SessionStep {
     let end = lockWaitEndMilliseconds ?? flow.nowMilliseconds + (parallel.waitMilliseconds ?? 0)
     (lockWaitEndMilliseconds, mayHaveWritten, writtenVersion) = (end, false, nil)
-    guard flow.nowMilliseconds < end else { return .reply(.stillLocked) }
+    guard flow.nowMilliseconds < end else { return .reply(.stillLocked()) }
     return pause(milliseconds: Self.lockPollMilliseconds) { work in
       work.send([.command("GET", [work.keys.lock(work.followed.stored)])]) { work, replies in
         LockScript.isHeld(replies[0].bulk) ? work.awaitRelease() : work.begin()
@@ -124,7 +124,7 @@ extension SessionSet {
     let holdsLock = !token.isEmpty && token != SessionScript.unlocked
     switch merge?.apply(to: found, of: session, holdsLock: holdsLock, context) {
     case .write where parallel.isDryRun: return .reply(.value(.integer(current)))
-    case .overlap(let name): return .reply(.overlap(quotedName: name))
+    case .overlap(let name): return .reply(.overlap(name: Array(name.dropFirst().dropLast())))
     case .write(let merged):
       (data, digest, baseVersion) = (merged, merged.digest, current)
       required = RequiredVersion(current, data: found, context, at: flow.nowMilliseconds)

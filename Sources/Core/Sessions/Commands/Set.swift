@@ -106,8 +106,9 @@ struct SessionSet: Procedure {
     return SaveOutcome(writingRoute: isChange ? parallel.route : nil, turnEnd: end)
   }
 
-  var subject: [UInt8]? { followed.namespace.stored(user: []) }
-  var isRepeatedIfLocked: Bool { parallel.waitsLater }
+  var subject: [UInt8]? {
+    flow.epochs.user?.isEmpty == false ? flow.epochs.user : followed.namespace.stored(user: [])
+  }
   var version: Int64? { required?.number }
   var target: SessionTarget? { followed }
   var learned: SessionHint? { if case .script = stage { hint ?? flow.epochs.hint } else { hint } }
@@ -122,6 +123,14 @@ struct SessionSet: Procedure {
       isExecuted: followed.hops == 0 && !hasRepeatedResult)
   }
 
+  var lockWait: BlockedSave.Wait? {
+    lockWaitEndMilliseconds.map { end in
+      BlockedSave.Wait(
+        name: LockName(keys.lock(followed.stored)), user: Namespace.split(user: subject ?? []).user,
+        route: parallel.label.map(SessionIncident.label), endMilliseconds: end)
+    }
+  }
+
   var needsVersionCheck: Bool {
     version != nil && flow.outcome == nil && checkedChangeCount != context.reads?.changeCount
   }
@@ -132,6 +141,7 @@ struct SessionSet: Procedure {
   }
 
   mutating func start(isFenced: Bool, nowMilliseconds now: Int64) -> SessionStep {
+    if let key = parallel.overlap { return .reply(.overlap(name: key)) }
     beganMilliseconds = now
     baseVersion = version ?? known?.content?.version
     checkedChangeCount = context.reads?.changeCount
@@ -246,5 +256,4 @@ struct SessionSet: Procedure {
     case .script: return handle(answer, nowMilliseconds: now)
     }
   }
-
 }

@@ -14,12 +14,15 @@ extension SessionReply {
         + "\(JSONMembers.countMax) top-level members; read the session and try again")
   }
 
-  static func overlap(quotedName: ArraySlice<UInt8>) -> SessionReply {
-    let name = String(decoding: quotedName.dropFirst().dropLast().prefix(64), as: UTF8.self)
+  static func overlap(name: [UInt8]) -> SessionReply {
+    let name = SessionIncident.label(Array(name.prefix(64)))
     return busy("another request has also changed the key \"\(name)\"")
   }
 
-  static let stillLocked = busy("the lock is held by another request")
+  static func stillLocked(holder: String = "") -> SessionReply {
+    busy("the lock is held by another request\(holder)")
+  }
+
   static let idReplaced = busy("another request has given the session a new ID")
 
   private static func busy(_ cause: String) -> SessionReply {

@@ -76,7 +76,6 @@ enum LockRequest: Equatable {
         acquire.ttlMilliseconds = try reader.number(
           of: option, in: 1...configuration.ttlMillisecondsMax, unit: "milliseconds")
       case "WAIT":
-        if reader.later() { continue }
         acquire.waitMilliseconds = try reader.number(
           of: option, in: 0...configuration.waitMillisecondsMax, unit: "milliseconds")
       case "RETRIES":
@@ -90,8 +89,11 @@ enum LockRequest: Equatable {
         acquire.renewalMilliseconds = try reader.number(
           of: option, in: 0...3_600_000, unit: "milliseconds")
       case "NONCE": acquire.nonce = try reader.nonce()
-      case "ROUTE": acquire.route = SessionIncident.label(try reader.value(of: option))
-      default: throw reader.unknown("TTL, WAIT, RETRIES, SCOPE, RENEW, NONCE, ROUTE, GET, OPEN")
+      case "LABEL": acquire.route = SessionIncident.label(try reader.value(of: option))
+      // The worker reports refusals, so the table has no use for the value.
+      case "LATER": _ = try reader.waitsLater()
+      default:
+        throw reader.unknown("TTL, WAIT, LATER, RETRIES, SCOPE, RENEW, NONCE, LABEL, GET, OPEN")
       }
     }
     return acquire

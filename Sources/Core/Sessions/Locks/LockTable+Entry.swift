@@ -17,6 +17,11 @@ extension LockTable {
     /// Nil unless this table granted the lock.
     var grantedMilliseconds: Int64?
 
+    /// A suffix for the error of a refused request. Empty if the route is unknown.
+    func summary(_ now: Int64) -> String {
+      route.map { "; \($0) took it \(now - (grantedMilliseconds ?? now)) ms ago" } ?? ""
+    }
+
     /// Whether the lock ends when this owner is gone. A connection's lock also ends with its
     /// process, because a child process can keep the connection open.
     func ends(with departed: LockOwner) -> Bool {

@@ -40,29 +40,32 @@ extension LockTable {
 
   /// All locks that this host holds or waits for.
   package func views(nowMilliseconds now: Int64) -> [LockView] {
-    entries.map { view(of: $0, $1, now) }
+    let saves = waitingSavesByLock(now)
+    return Set(entries.keys).union(saves.keys).map { view(of: $0, saves[$0] ?? [], now) }
   }
 
   /// Some of the locks for which a client of this host waits.
   package func contendedViews(countMax: Int, nowMilliseconds now: Int64) -> [LockView] {
-    let views = active.lazy.compactMap { name in entries[name].map { view(of: name, $0, now) } }
-    return views.filter { $0.waiters > 0 }.prefix(countMax).sorted { $0.handle < $1.handle }
+    let saves = waitingSavesByLock(now)
+    let queued = active.lazy.filter { entries[$0]?.visibleWaiters.isEmpty == false }
+    return Set(queued.prefix(countMax)).union(saves.keys).prefix(countMax)
+      .map { view(of: $0, saves[$0] ?? [], now) }.sorted { $0.handle < $1.handle }
   }
 
-  private func view(of name: LockName, _ entry: Entry, _ now: Int64) -> LockView {
+  private func view(of name: LockName, _ saves: [BlockedSave.Wait], _ now: Int64) -> LockView {
+    let entry = entries[name] ?? Entry()
     var view = LockView(handle: String(IndexMember.handle(of: name.key).prefix(8)))
     let stored = name.database == nil ? keys.stored(ofLock: name.key) : nil
     view.namespace = stored.map { Namespace(ofSession: $0).text }
-    view.user = entry.user.map { String(decoding: $0, as: UTF8.self) }
+    let user = entry.user ?? saves.first { !$0.user.isEmpty }?.user
+    view.user = user.map { String(decoding: $0, as: UTF8.self) }
     (view.pid, view.uid) = (entry.holder?.client.pid, entry.holder?.client.uid)
     view.route = entry.holder?.route
     view.ageMilliseconds = entry.holder?.grantedMilliseconds.map { now - $0 }
     view.ttlMilliseconds = entry.heldUntilMilliseconds.map { max(0, $0 - now) }
-    // While Redis is asked about a lock that is known to be held, that client is waiting too.
-    let isAsking = entry.attempt?.isWaiterGone == false && entry.heldUntilMilliseconds != nil
-    let waiters = [isAsking ? entry.attempt?.waiter : nil].compactMap { $0 } + entry.waiters
-    view.waiters = waiters.count
-    for route in waiters.compactMap(\.route)
+    let routes = entry.visibleWaiters.map(\.route) + saves.map(\.route)
+    view.waiters = routes.count
+    for case let route? in routes
     where view.waitingRoutes.count < Self.waitingRoutesMax && !view.waitingRoutes.contains(route) {
       view.waitingRoutes.append(route)
     }
@@ -85,5 +88,13 @@ extension LockTable {
       return RESPValue.map(fields.map { RESPValue.Pair(key: .text($0.0), value: $0.1) })
     }
     return .value(.array(rows))
+  }
+}
+
+extension LockTable.Entry {
+  /// While Redis is asked about a lock that is known to be held, that client is waiting too.
+  fileprivate var visibleWaiters: [LockTable.Waiter] {
+    let isAsking = attempt?.isWaiterGone == false && heldUntilMilliseconds != nil
+    return [isAsking ? attempt?.waiter : nil].compactMap { $0 } + waiters
   }
 }

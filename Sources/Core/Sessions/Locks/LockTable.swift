@@ -24,6 +24,7 @@ package struct LockTable: Sendable {
   /// The releases that await replicas, keyed by the ticket under which their confirmation arrives.
   var unconfirmedReleases: [UInt64: UnconfirmedRelease] = [:]
   var waiterCount = 0
+  var waitingSaves: [CommandID: BlockedSave.Wait] = [:]
   var heldCounts: [LockOwner: Int] = [:]
   /// Greater than every fencing number granted here.
   var fenceFloor: Int64 = 1
@@ -329,8 +330,7 @@ package struct LockTable: Sendable {
       isStopping
       ? "and holdfastd is shutting down; try again later"
       : until > now ? "for another \(until - now) ms unless it is released" : "by another client"
-    let age = entry.holder?.grantedMilliseconds.map { now - $0 } ?? 0
-    let holder = entry.holder?.route.map { "; \($0) took it \(age) ms ago" } ?? ""
+    let holder = entry.holder?.summary(now) ?? ""
     return .error(
       "\(ErrorWord.lockBusy) the lock is held \(left)\(isStopping || until <= now ? "" : holder)")
   }

@@ -13,6 +13,7 @@ package struct SessionOpening: Sendable {
     case lock([[UInt8]])
     case turn(TurnRequest)
     case user(LockUser)
+    case save(BlockedSave)
   }
 
   package enum Action: Sendable, Equatable {
@@ -154,7 +155,7 @@ package struct SessionOpening: Sendable {
     switch (answer, claim) {
     case (.refused(let refusal), _): return .reply(refusal, release: nil)
     case (.postponed, .turn(let take, _)) where isReadFinal || version == nil:
-      return version == nil ? finish(found, token: nil) : ask(.turn(take), now)
+      return version == nil ? finish(found, token: nil) : ask(.turn(take.repeated), now)
     case (.postponed, _): break
     case (.proceed(let token, let versions), _):
       let isCurrent =

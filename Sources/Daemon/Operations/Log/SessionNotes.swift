@@ -41,6 +41,8 @@ extension JournalEvent {
         .sessionBusy, "refused a request\(route)\(subject): \(incident.cause)",
         fields: fields + [("HOLDFAST_ROUTE", incident.route ?? "")])
       return
+    case .logout where incident.sparesOne:
+      revocation = "pid \(pid) logged the user's other devices out"
     case .logout: revocation = "pid \(pid) logged the user out everywhere"
     case .killed, .destroyed: revocation = "pid \(pid) logged the device out"
     case .evicted: revocation = "a login exceeded the session limit"

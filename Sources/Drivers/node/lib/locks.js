@@ -47,9 +47,9 @@ class Locks {
     const willPoll = async () => { former ??= await this.#client.get(id, { ip: read.ip, notouch: true }); };
     const found = locks
       ? await this.#waiting(this.#wait(visit), (wait, channel) => (
-        this.#client.lock(id, { ttl: TTL_MILLISECONDS, wait, route: this.#label(visit), nonce: newNonce() }, read,
+        this.#client.lock(id, { ttl: TTL_MILLISECONDS, ...wait, label: this.#label(visit), nonce: newNonce() }, read,
           channel)), willPoll).catch((error) => this.#report(error, visit))
-      : await this.#waiting(TURN_WAIT_MILLISECONDS, (wait, channel) => (
+      : await this.#waiting(TURN_WAIT_MILLISECONDS, ({ wait }, channel) => (
         this.#client.get(id, { ...read, turn: visit.route, ...(channel ? { wait } : { nowait: true }) }, channel)),
       willPoll)
         .catch((error) => ignoring('LOCKBUSY')(error) ?? this.#client.get(id, read));
@@ -71,12 +71,12 @@ class Locks {
       return how.dryrun ? true : this.#client.set(id, data, options);
     }
     const lastwins = JSON.stringify(['cookie', 'flash', ...this.#settings.lastWriteWins, ...sharedKeys]);
-    const checked = { ...options, check: true, lastwins, route: visit?.route, nonce: newNonce() };
+    const checked = { ...options, check: true, lastwins, ...this.#names(visit), nonce: newNonce() };
     try {
       // Code without a request may be running under the lock that it would wait for.
       if (!visit) return await this.#client.set(id, data, checked);
       return await this.#waiting(this.#wait(visit), (wait, channel) => (
-        this.#client.set(id, data, { ...checked, wait }, true, channel)));
+        this.#client.set(id, data, { ...checked, ...wait }, true, channel)));
     } catch (error) {
       return this.#report(error, visit);
     }
@@ -88,10 +88,10 @@ class Locks {
    */
   replace(id, data, version, visit) {
     // With the nonce, a retry after a lost reply does not conflict with its own write and apply the change twice.
-    const options = { version, token: visit?.lock?.token, route: visit?.route, nonce: newNonce() };
+    const options = { version, token: visit?.lock?.token, ...this.#names(visit), nonce: newNonce() };
     if (!visit) return this.#client.set(id, data, options);
     return this.#waiting(this.#wait(visit), (wait, channel) => (
-      this.#client.set(id, data, { ...options, wait }, true, channel))).catch((error) => this.#report(error, visit));
+      this.#client.set(id, data, { ...options, ...wait }, true, channel))).catch((error) => this.#report(error, visit));
   }
 
   /**
@@ -130,26 +130,30 @@ class Locks {
     return listed ? `${visit.label} ${listed}` : visit.label;
   }
 
+  /** @param {Visit} [visit] The options of a save that name its route, for turns and for operators. */
+  #names(visit) { return visit && { route: visit.route, label: this.#label(visit) }; }
+
   /** @param {Visit} visit */
   #wait(visit) { return 1000 * (visit.lockPolicy?.waitSeconds ?? this.#settings.lockWaitSeconds); }
 
   /**
    * A wait would block the shared connection, so a command is repeated on a connection of its own if it has to wait.
    * Without one, as with the app's own client, it polls.
-   * @type {<T>(milliseconds: number, send: (wait: number | 'LATER', channel?: import('./channel').Channel) =>
-   *   Promise<T>, willPoll?: () => Promise<void>) => Promise<T>}
+   * @type {<T>(milliseconds: number, send: (wait: { wait: number, later: number },
+   *   channel?: import('./channel').Channel) => Promise<T>, willPoll?: () => Promise<void>) => Promise<T>}
    */
   async #waiting(milliseconds, send, willPoll) {
     const deadline = performance.now() + milliseconds;
     // The daemon must reply before the connection times out.
-    const patience = 0.6 * this.#client.channel.timeoutMilliseconds;
+    const patience = Math.ceil(0.6 * this.#client.channel.timeoutMilliseconds);
     let channel;
     try {
       for (;;) {
         const left = Math.ceil(deadline - performance.now());
         const isLast = left <= (channel ? patience : 0);
+        const wait = channel ? Math.max(1, Math.min(left, patience)) : 0;
         try {
-          return await send(channel ? Math.max(1, Math.min(left, Math.ceil(patience))) : isLast ? 0 : 'LATER', channel);
+          return await send({ wait, later: isLast ? 0 : left - wait }, channel);
         } catch (error) {
           const isTaken = hasCode(error, 'LOCKBUSY') && IS_TAKEN.test(error.message);
           if (!isTaken || isLast) throw error;

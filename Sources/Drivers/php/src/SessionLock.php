@@ -110,7 +110,9 @@ final class SessionLock
     {
         $waits = $isChange && ($this->token !== null || !$this->isExclusive($id));
         [$route, $wait] = [$isChange ? $this->route : null, $waits ? $this->waitSeconds : null];
-        return $this->naming(fn () => $this->backend->set($id, $data, $version, $this->token, $route, $wait));
+        return $this->naming(
+            fn () => $this->backend->set($id, $data, $version, $this->token, $route, $wait, $this->label)
+        );
     }
 
     /** Logs a busy session with its route. The adapters turn it into a 503, which frameworks do not log. */

@@ -90,7 +90,11 @@ final class SessionWriter
         }
         $other = $this->changes($theirs, $base);
         $key = $other === null ? null : $this->changes($mine, $base)?->conflict($other, $this->lock->isExclusive($id));
-        $key === null || $this->fail(
+        if ($key === null) {
+            return;
+        }
+        $this->backend->reportConflict($id, (string) $key, $this->lock->label);
+        $this->fail(
             'LOCKBUSY another request has also changed the key ' . json_encode($key, JSON_INVALID_UTF8_SUBSTITUTE)
             . ". Route: {$this->lock->label}. Lock the route, or list the key in \"last_write_wins\"."
         );

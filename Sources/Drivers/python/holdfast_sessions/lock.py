@@ -72,15 +72,17 @@ class SessionLock:
         left = policy.wait
         deadline = time.monotonic() + left / 1000
         while True:
+            later = max(left - policy.patience, 0)
             try:
                 return (yield from send(
-                    "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", min(left, policy.patience),
-                    "NONCE", secrets.token_hex(16), "ROUTE", policy.label, "OPEN", *read_options))
+                    "SESSION.LOCK", session_id, "TTL", self._ttl, "WAIT", left - later, "LATER", later,
+                    "NONCE", secrets.token_hex(16), "LABEL", policy.label, "OPEN", *read_options))
             except redis.ResponseError as error:
-                left = int((deadline - time.monotonic()) * 1000)
+                left = max(int((deadline - time.monotonic()) * 1000), 0)
                 if error_code(error) != "LOCKBUSY":
                     raise
-                if left <= 0:
+                # The daemon reports only the refusal of a command without LATER.
+                if not (left or later):
                     raise SessionBusyError(f"{error}. Route: {policy.label}.") from None
 
     def extend(self) -> Operation[bool]:

@@ -2,6 +2,7 @@
 """The commands that change a stored session, with their retries after a conflict."""
 from __future__ import annotations
 
+import contextlib
 import json
 import secrets
 from typing import Any
@@ -140,9 +141,10 @@ class SessionWriter(SessionReader):
     def _set(self, session_id: str | None, encoded: bytes, *arguments: Any) -> Operation[None]:
         check = ["CHECK", "LASTWINS", json.dumps(self._exempt_keys())] if self._is_checked else []
         route = ["ROUTE", self.policy.route] if self.policy.route and self.policy.locks is None else []
+        label = ["LABEL", self.policy.label] if self.policy.route else []
         try:
             yield from send("SESSION.SET", session_id, encoded, "VERSION", self._version, "MERGE", self._base,
-                            *check, *route, *arguments)
+                            *check, *route, *label, *arguments)
         except redis.ResponseError as error:
             raise self._explained(error) if error_code(error) == "LOCKBUSY" else error from None
 
@@ -160,6 +162,9 @@ class SessionWriter(SessionReader):
             if error_code(error) not in ("CONFLICT", *UNKNOWN_CODES):
                 raise
             if (key := self._format.overlap(data, base, stored, self._exempt_keys())) is not None:
+                # The daemon counts and logs the conflict.
+                with contextlib.suppress(redis.ResponseError):
+                    yield from self._set(self.id, b"", "DRYRUN", "OVERLAP", str(key).encode(errors="replace"))
                 raise self._explained(f"{_OVERLAP} {key!r}") from None
 
     def _rebase(self, data: Data) -> Operation[bool]:

@@ -49,6 +49,7 @@ interface Backend
      * @param ?string $token A lock or turn that the write may release. If it does, this becomes null.
      * @param ?string $route Marks the write as a change by this route.
      * @param ?float $waitSeconds How long to wait for another request's lock. Null ignores it.
+     * @param ?string $label The route as operators may see it.
      * @throws HoldfastException with the code `CONFLICT` if the session does not have the given version.
      */
     public function set(
@@ -58,7 +59,11 @@ interface Backend
         ?string &$token = null,
         ?string $route = null,
         ?float $waitSeconds = null,
+        ?string $label = null,
     ): ?int;
+
+    /** Counts and logs a save that failed because another request has changed the same key. */
+    public function reportConflict(string $id, string $key, string $label): void;
 
     /**
      * Returns false if the session no longer exists. The option `DATA` increments the version.

@@ -54,9 +54,13 @@ final class DaemonBackend implements Backend
         ?string &$token = null,
         ?string $route = null,
         ?float $waitSeconds = null,
+        ?string $label = null,
     ): ?int {
         $wait = $waitSeconds === null ? null : $this->connection->waitOption($waitSeconds);
-        $options = ['VERSION' => [$version], 'ROUTE' => [$route], 'WAIT' => [$wait], 'NONCE' => [self::nonce()]];
+        $options = [
+            'VERSION' => [$version], 'ROUTE' => [$route], 'LABEL' => [$label], 'WAIT' => [$wait],
+            'NONCE' => [self::nonce()],
+        ];
         $command = ['SESSION.SET', $id, $data, ...self::flatten(array_filter($options, fn ($it) => $it !== [null]))];
         $reply = $token
             ? $this->connection->call([...$command, 'TOKEN', $token, 'UNLOCK'], ['NOSESSION', 'LOCKLOST'])
@@ -68,6 +72,11 @@ final class DaemonBackend implements Backend
             $reply = $this->connection->call($command, ['NOSESSION']);
         }
         return $reply instanceof HoldfastException ? null : $reply;
+    }
+
+    public function reportConflict(#[\SensitiveParameter] string $id, string $key, string $label): void
+    {
+        $this->connection->call(['SESSION.SET', $id, '', 'LABEL', $label, 'OVERLAP', $key], ['LOCKBUSY', 'NOSESSION']);
     }
 
     public function regenerate(
@@ -99,13 +108,15 @@ final class DaemonBackend implements Backend
         string $label,
     ): Record|string {
         $command = ['SESSION.LOCK', $id, 'TTL', self::LOCK_MILLISECONDS, 'SCOPE', 'CONNECTION', 'NONCE', self::nonce()];
-        $open = ['RENEW', 1000 * $renewalSeconds, 'OPEN', 'SLIDE', self::SLIDE_SECONDS, ...self::address($ip)];
+        $command = [...$command, 'LABEL', $label, 'RENEW', 1000 * $renewalSeconds];
+        $open = ['OPEN', 'SLIDE', self::SLIDE_SECONDS, ...self::address($ip)];
         // A wait that exceeds the connection's timeout takes several commands.
         do {
             $wait = $this->connection->waitOption($waitSeconds);
             $waitSeconds -= $wait / 1000;
-            $expected = [...self::MISSING, ...($waitSeconds >= 0.001 ? ['LOCKBUSY'] : [])];
-            $reply = $this->connection->call([...$command, 'WAIT', $wait, 'ROUTE', $label, ...$open], $expected);
+            $later = max(0, (int) (1000 * $waitSeconds));
+            $expected = [...self::MISSING, ...($later > 0 ? ['LOCKBUSY'] : [])];
+            $reply = $this->connection->call([...$command, 'WAIT', $wait, 'LATER', $later, ...$open], $expected);
         } while (!is_array($reply) && $reply->errorCode() === 'LOCKBUSY');
         return $this->found($id, $reply);
     }

@@ -85,6 +85,7 @@ final class LocalBackend implements Backend
         ?string &$token = null,
         ?string $route = null,
         ?float $waitSeconds = null,
+        ?string $label = null,
     ): ?int {
         return $this->transact(function () use ($id, $data, $version, $route): ?int {
             $key = self::key($id);
@@ -101,6 +102,11 @@ final class LocalBackend implements Backend
             $this->sessions[$key] = ['data' => $data, 'version' => $current + 1] + $this->sessions[$key];
             return $current + 1;
         });
+    }
+
+    /** Without a daemon, there are no metrics and no journal. */
+    public function reportConflict(string $id, string $key, string $label): void
+    {
     }
 
     public function regenerate(string $id, string $newId, array $options): bool

@@ -54,8 +54,9 @@ module Holdfast
         deadline = now + wait
         begin
           left = deadline - now
-          read('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait: wait_option(left), nonce:, route: label,
-                                   open: true, **options, is_logged: left <= patience, label:)
+          read('SESSION.LOCK', id, ttl: LOCK_TTL_MILLISECONDS, wait: wait_option(left), nonce:, label:,
+                                   later: [((left - patience) * 1000).ceil, 0].max,
+                                   open: true, **options, is_logged: left <= patience)
         rescue SessionBusyError
           left > patience ? retry : raise
         end
@@ -171,13 +172,14 @@ module Holdfast
       end
 
       # Turns `ip: '::1', login: true, user: nil` into `IP ::1 LOGIN`.
-      def call(*command, is_logged: true, label: nil, **options)
+      def call(*command, is_logged: true, **options)
         words = options.compact.flat_map { |name, value| value == true ? [name.upcase] : [name.upcase, *value] }
         ask(*command, *words)
       rescue Redis::BaseError, *Connection::NETWORK_ERRORS, *tls_errors => e
         error = translate(e)
         if is_logged && !EXPECTED_CODES.include?(error.code)
-          settings.log("#{command[0]} failed on #{settings.name}: #{error.message}#{explanation(error, label)}")
+          details = "#{error.message}#{explanation(error, options[:label])}"
+          settings.log("#{command[0]} failed on #{settings.name}: #{details}")
         end
         raise error, cause: nil
       end
