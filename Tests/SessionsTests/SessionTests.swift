@@ -56,7 +56,8 @@ import Testing
       try runner.run([bytes("BIND"), id, bytes("NONE")])
       #expect(try get()["data"] == .text("data"))
       try rig.connect().run("LOGOUTALL", "u1")
-      #expect(try get() == .error("NOSESSION logout: the user logged out everywhere"))
+      let reason = "logout: the user was logged out everywhere, or on all other devices"
+      #expect(try get() == .error("NOSESSION \(reason)"))
       #expect(try runner.run([bytes("GET"), id]) == .value(.null))
     }
   }

@@ -56,7 +56,12 @@ package struct SessionIncident: Sendable, Equatable {
     guard let count = found.count, count > 0, let subject = work.subject else { return nil }
     (kind, self.count) = (found.kind, count)
     (namespace, user) = Namespace.split(user: subject)
-    explain(reply)
+    // A key's name can hold a secret, as in OAuth libraries, and reports include the journal.
+    if kind == .conflict {
+      cause = "another request has changed the same key"
+    } else {
+      explain(reply)
+    }
   }
 
   /// Describes the refusal of a `SESSION.LOCK`. Returns nil for another command, or if the client

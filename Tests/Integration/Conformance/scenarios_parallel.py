@@ -71,8 +71,8 @@ def parallel_changes_that_conflict_are_reported_to_the_operator(site):
     with site.paused(browser.copy(route="/unlocked"), [["append", "cart", "a"]]) as slow:
         browser.do(["append", "cart", "b"])
     expect(slow.result().status, 503, "the status")
-    event = re.compile(rf'refused a request to GET.* of user "[^"]*{user}".* changed the key "cart"')
-    topology.wait_until("the route, the user and the key in the daemon's log",
+    event = re.compile(rf'refused a request to GET.* of user "[^"]*{user}".* changed the same key')
+    topology.wait_until("the route, the user and the cause in the daemon's log",
                         lambda: event.search(site.lab.processes.log_of("second", 200)), 10.0)
 
 

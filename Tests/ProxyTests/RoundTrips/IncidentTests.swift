@@ -81,7 +81,7 @@ import Testing
       }
       #expect(host.rig.worker.statistics.incidents["shop", .conflict] == 3)
       #expect(Self.logged(host).map { String(decoding: $0.user, as: UTF8.self) } == ["ann", "bob"])
-      #expect(Self.logged(host).allSatisfy { $0.route == "/add" && $0.cause.contains(#"key "n""#) })
+      #expect(Self.logged(host).allSatisfy { $0.route == "/add" && $0.cause.hasSuffix("same key") })
     }
   }
 
@@ -94,14 +94,14 @@ import Testing
     }
   }
 
-  @Test func aLogoutOfOtherDevicesIsDistinguished() async throws {
+  @Test func eachLogoutOfAUserIsLoggedWithItsExtent() async throws {
     try await SteppedHost.with(.sentinel) { host in
-      for (user, option) in [("ann", " EXCEPT \(Self.id)-ann"), ("bob", "")] {
-        Self.call(host, "CREATE {} ID \(Self.id)-\(user) USER \(user)")
-        Self.call(host, "CREATE {} USER \(user)")
-        Self.call(host, "LOGOUTALL \(user)\(option)")
+      Self.call(host, "CREATE {} ID \(Self.id) USER ann")
+      for option in [" EXCEPT \(Self.id)", " EXCEPT \(Self.id)", ""] {
+        Self.call(host, "CREATE {} USER ann")
+        Self.call(host, "LOGOUTALL ann\(option)")
       }
-      #expect(Self.logged(host).map(\.sparesOne) == [true, false])
+      #expect(Self.logged(host).map(\.sparesOne) == [true, true, false])
     }
   }
 

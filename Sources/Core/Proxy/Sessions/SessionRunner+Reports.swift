@@ -31,21 +31,9 @@ extension SessionRunner {
     log(.incident(incident, pid: client.peer?.pid ?? 0))
   }
 
-  /// Logs at most one event per subject every ten seconds.
   func log(_ note: SessionNote) {
-    let subject: String
-    var isRefusal = false
-    switch note {
-    case .bindingMismatch(let handle, _, _):
-      context.meter.mismatchedBinding()
-      subject = handle
-    case .incident(let incident, _):
-      isRefusal = incident.kind.isRefusal
-      let user = String(decoding: incident.user, as: UTF8.self)
-      subject = "\(incident.kind) \(incident.namespace.text) \(incident.route ?? "") \(user)"
-    }
-    guard let leftOut = context.meter.notes.admits(session: subject, isRefusal: isRefusal, at: now)
-    else { return }
+    if case .bindingMismatch = note { context.meter.mismatchedBinding() }
+    guard let leftOut = context.meter.notes.admits(note, at: now) else { return }
     context.outbox.append(.sessionNote(note, leftOut: leftOut))
   }
 }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Sessions
 
 /// Rate-limits repeated log events.
 struct LogThrottle {
@@ -8,6 +9,7 @@ struct LogThrottle {
   private var refusals = NoteLimiter(countMax: 64)
   private(set) var isPoolExhausted = false
   private var movedCount = 0
+  private var revocationCount = 0
 
   mutating func admits(_ thing: String, at now: Int64) -> Bool {
     clients.admit(thing, at: now) != nil
@@ -15,8 +17,18 @@ struct LogThrottle {
 
   /// Returns how many session events were suppressed since the last one, or nil to suppress this
   /// one.
-  mutating func admits(session subject: String, isRefusal: Bool, at now: Int64) -> Int? {
-    isRefusal ? refusals.admit(subject, at: now) : sessions.admit(subject, at: now)
+  mutating func admits(_ note: SessionNote, at now: Int64) -> Int? {
+    switch note {
+    case .bindingMismatch(let handle, _, _): return sessions.admit(handle, at: now)
+    case .incident(let incident, _) where incident.kind.isRefusal:
+      let user = String(decoding: incident.user, as: UTF8.self)
+      let subject = "\(incident.kind) \(incident.namespace.text) \(incident.route ?? "") \(user)"
+      return refusals.admit(subject, at: now)
+    case .incident:
+      // Each revocation has ended other sessions, so none is a repetition.
+      revocationCount &+= 1
+      return sessions.admit("revocation \(revocationCount)", at: now)
+    }
   }
 
   /// Whether the pool's state has changed and the change may be logged.

@@ -9,7 +9,7 @@ enum EndReason: String {
     switch self {
     case .destroyed: "the session was destroyed"
     case .killed: "the session was revoked"
-    case .logout, .denied: "the user logged out everywhere"
+    case .logout, .denied: "the user was logged out everywhere, or on all other devices"
     case .evicted: "the user logged in on too many devices"
     case .regenerated: "the session has a new ID"
     case .expired: "the session reached its maximum lifetime"

@@ -11,8 +11,8 @@ struct Report: ParsableCommand {
     abstract: "Print diagnostics for a bug report, without secrets.",
     discussion: """
       The report contains versions, status, non-default settings, doctor's findings, recent \
-      failovers and events, metrics, and the end of the journal. It includes addresses, user names \
-      and file names, but no passwords, session ids or session data.
+      failovers and events, metrics, and the end of the journal. It includes addresses, file names \
+      and user names, also those of an app's users, but no passwords, session ids or session data.
 
         holdfast report > report.txt
       """)
