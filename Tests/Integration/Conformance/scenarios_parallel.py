@@ -118,9 +118,11 @@ def parallel_changes_wait_for_a_route_that_locks(site):
 
     with ThreadPoolExecutor(2) as pool, site.paused(browser.copy(route="/listed"), [["append", "cart", "a"]]) as holder:
         expect(browser.get("cart"), "", "the cart during the lock")
-        changes = [pool.submit(browser.copy(route="/unlocked").request, step)
-                   for step in (["append", "cart", "b"], ["set", "other", "1"])]
-        topology.wait_until("both saves in the list of locks", lambda: waiting_methods() == [(2, b"GET")], 20.0)
+        changes = []
+        # One at a time, because a worker of PHP's server can accept both connections, and then serves only the first.
+        for step in (["append", "cart", "b"], ["set", "other", "1"]):
+            changes.append(pool.submit(browser.copy(route="/unlocked").request, step))
+            topology.wait_until("the save in the list of locks", lambda: waiting_methods() == [(len(changes), b"GET")])
     expect([each.result().status for each in (holder, *changes)], [200, 503, 200], "the statuses")
     expect(browser.do(["get", "cart"], ["get", "other"]), ["a", "1"], "the session")
 
