@@ -60,6 +60,11 @@ class Lab:
         with topology.resp.Connection(self.socket, timeout=20.0) as connection:
             return connection.call(*command)
 
+    def locks_of(self, user):
+        """This user's rows of `HOLDFAST.LOCKS`, as dictionaries."""
+        rows = [dict(zip(row[::2], row[1::2], strict=True)) for row in self.ask("HOLDFAST.LOCKS")]
+        return [row for row in rows if row[b"user"] == user.encode()]
+
 
 @dataclass
 class Framework:

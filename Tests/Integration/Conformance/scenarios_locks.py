@@ -69,8 +69,8 @@ def a_busy_session_names_its_user_and_routes(site):
         waiting = queue(site, pool, browser.copy(route="/patient"), ["user"])
         waits = [(option(command, b"WAIT"), option(command, b"LATER"))
                  for command in site.recorder.take() if b"OPEN" in command]
-        rows = [dict(zip(row[::2], row[1::2], strict=True)) for row in site.lab.ask("HOLDFAST.LOCKS")]
-    [row] = [row for row in rows if row[b"user"] == user.encode()]
+        rows = site.lab.locks_of(user)
+    [row] = rows
     expect([route[:3] for route in (row[b"route"], *row[b"waiting-routes"])], [b"GET"] * 2, "the routes' methods")
     expect((results(waiting), (b"0", b"0") in waits), ([user], False),
            "the result, and an attempt that counts as a refusal")

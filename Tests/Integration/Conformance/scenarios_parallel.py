@@ -112,9 +112,7 @@ def parallel_changes_wait_for_a_route_that_locks(site):
     browser.do(["set", "cart", ""])
 
     def waiting_methods():
-        rows = [dict(zip(row[::2], row[1::2], strict=True)) for row in site.lab.ask("HOLDFAST.LOCKS")]
-        return [(row[b"waiters"], route[:3]) for row in rows if row[b"user"] == user.encode()
-                for route in row[b"waiting-routes"]]
+        return [(row[b"waiters"], route[:3]) for row in site.lab.locks_of(user) for route in row[b"waiting-routes"]]
 
     with ThreadPoolExecutor(2) as pool, site.paused(browser.copy(route="/listed"), [["append", "cart", "a"]]) as holder:
         expect(browser.get("cart"), "", "the cart during the lock")
