@@ -125,7 +125,7 @@ jobs:
           tree=$GITHUB_SERVER_URL/$GH_REPO/blob/$tag
           if ! gh release view "$tag" >/dev/null; then
             gh release create "$tag" --draft --verify-tag --title "Holdfast ${tag#v}" --notes \
-              "See the [changelog]($tree/.github/CHANGELOG.md) and the [upgrade steps]($tree/Sources/Documentation/upgrading.md)."
+              "See the [changelog]($tree/.github/CHANGELOG.md) and the [upgrade procedure]($tree/Sources/Documentation/upgrading.md)."
           fi
           gh release upload "$tag" --clobber .build/package/*
           gh release edit "$tag" --draft=false

@@ -29,5 +29,5 @@ NODES = _blocks("nodes.md", """
 PATCHING = _blocks("patching.md", "settle_sentinel settle_cluster patch list_outdated")
 GUARD = _blocks("guard.md", "setup override")
 README = _blocks("../../../README.md", "demo session journal install app traffic")
-UPGRADING = _blocks("../upgrading.md", "packages servers daemon_settings guard_settings restart")
+UPGRADING = _blocks("../../../.github/CHANGELOG.md", "packages servers daemon_settings guard_settings restart")
 WALKTHROUGH = _blocks("walkthrough.md", "prepare generate_sentinel generate_cluster install check reboot settle")

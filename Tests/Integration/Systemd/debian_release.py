@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows upgrading.md on a deployment that the previous release has generated and installed."""
+"""Follows the changelog's steps from 1.1.0 on a deployment that the previous release has generated and installed."""
 import contextlib
 import os
 import shutil
