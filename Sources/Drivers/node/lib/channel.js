@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { Connection } = require('./connection');
 const { HoldfastError, UnavailableError, errorFor, hasCode } = require('./errors');
 const { MemoryBackend } = require('./memory');
+const { Pool } = require('./pool');
 const { subscribe } = require('./subscription');
 
 /** @typedef {{ name: string, send(command: string[]): Promise<any>, close?(reason?: Error): void }} Transport */
@@ -17,7 +17,7 @@ const LOG_REPEAT_MILLISECONDS = 1000;
  */
 function transportFor(settings) {
   const client = /** @type {any} */ (settings.client);
-  if (!client) return settings.url === 'memory://' ? new MemoryBackend() : new Connection(settings);
+  if (!client) return settings.url === 'memory://' ? new MemoryBackend() : new Pool(settings);
   // ioredis also has a sendCommand method, which takes a different argument.
   const isIORedis = typeof client.call === 'function';
   return {
@@ -75,7 +75,7 @@ class Channel {
 
   /** Returns a channel with a connection of its own, unless the store uses the app's client or `memory://`. */
   dedicated() {
-    if (!(this.#transport instanceof Connection)) return undefined;
+    if (!(this.#transport instanceof Pool)) return undefined;
     return new Channel(this.#settings, this.#timeoutMilliseconds);
   }
 

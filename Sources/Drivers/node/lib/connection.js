@@ -2,13 +2,11 @@
 'use strict';
 const net = require('node:net');
 const tls = require('node:tls');
-const { UnavailableError } = require('./errors');
 const { decode, encode } = require('./resp');
 const { parseAddress } = require('./settings');
 
 /** @typedef {{ onPush(reply: unknown): void, onClose(reason: Error): void }} Subscriber */
 
-const PENDING_MAX = 10_000;
 // A subscriber sends nothing, so it would not notice that the daemon's host is gone.
 const KEEPALIVE_MILLISECONDS = 30_000;
 
@@ -37,9 +35,6 @@ class Link {
   /** @param {string[]} command */
   send(command) {
     if (this.isClosed) return Promise.reject(new Error('the connection was closed'));
-    if (this.#pending.length >= PENDING_MAX) {
-      return Promise.reject(new UnavailableError(`OVERLOADED ${PENDING_MAX} commands are waiting for Holdfast`));
-    }
     return new Promise((resolve, reject) => {
       this.#pending.push({ resolve, reject });
       this.#socket.ref().write(encode(command));
@@ -56,7 +51,7 @@ class Link {
 
   /** @param {Buffer} chunk */
   #receive(chunk) {
-    this.#buffer = Buffer.concat([this.#buffer, chunk]);
+    this.#buffer = this.#buffer.length > 0 ? Buffer.concat([this.#buffer, chunk]) : chunk;
     try {
       for (let reply = decode(this.#buffer); reply; reply = decode(this.#buffer)) {
         this.#buffer = this.#buffer.subarray(reply.end);
@@ -72,7 +67,7 @@ class Link {
   }
 }
 
-/** The store's own connection for the `url` option. It connects on first use, and again after a failure. */
+/** A connection for the `url` option. It connects on first use, and again after a failure. */
 class Connection {
   #address;
   #tlsOptions;
@@ -97,9 +92,11 @@ class Connection {
     if (settings.migrate?.database) this.#handshake.push(['SELECT', `${settings.migrate.database}`]);
   }
 
+  get isClosed() { return this.#current?.link.isClosed ?? true; }
+
   /** @param {string[]} command */
   async send(command) {
-    if (!this.#current || this.#current.link.isClosed) this.#current = this.#connect();
+    if (!this.#current || this.isClosed) this.#current = this.#connect();
     const { link, ready } = this.#current;
     await ready;
     return link.send(command);

@@ -137,8 +137,8 @@ class Locks {
   #wait(visit) { return 1000 * (visit.lockPolicy?.waitSeconds ?? this.#settings.lockWaitSeconds); }
 
   /**
-   * A wait would block the shared connection, so a command is repeated on a connection of its own if it has to wait.
-   * Without one, as with the app's own client, it polls.
+   * Waits could fill the pool and block the lock's holder, so a command that has to wait is repeated on a connection
+   * of its own. Without one, as with the app's own client, it polls.
    * @type {<T>(milliseconds: number, send: (wait: { wait: number, later: number },
    *   channel?: import('./channel').Channel) => Promise<T>, willPoll?: () => Promise<void>) => Promise<T>}
    */

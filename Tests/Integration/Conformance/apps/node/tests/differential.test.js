@@ -109,7 +109,7 @@ test('every public method of the stock classes is exercised or listed', () => {
 });
 
 test('the manual lists exactly the intended differences, and each one occurs', async (t) => {
-  const page = fs.readFileSync(`${HOLDFAST_PROJECT}/Sources/Documentation/frameworks/differences.md`, 'utf8');
+  const page = fs.readFileSync(`${HOLDFAST_PROJECT}/Sources/Drivers/DIFFERENCES.md`, 'utf8');
   const listed = [...page.matchAll(/^\|[^|]*\bExpress\b[^|]*\| `(.+?)` \|/gm)].map(([, name]) => name);
   assert.deepEqual(listed.sort(), Object.keys(DIFFERENCES).sort());
   const [stock, current] = [await stockSite(t, {}), await siteWith(t, {})];
