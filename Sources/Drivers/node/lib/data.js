@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
+const { matches } = require('./json');
 
 /** @typedef {Record<string, any>} Data */
 
@@ -86,20 +87,18 @@ function isCarriedOver(former, session, isLogin) {
 }
 
 /**
- * Serializes a session. express-session moves the cookie's expiry in every request, which must not count as a change.
- * @param {Data} session
- * @param {Data} [storedCookie]
+ * Returns a session's members to store. express-session moves the cookie's expiry in every request, which must not
+ * count as a change.
+ * @type {(session: Data, storedCookie?: Data) => Data}
  */
-function serialize(session, storedCookie) {
-  /** @param {Data} cookie */
-  const attributes = (cookie) => JSON.stringify(
-    Object.entries({ ...cookie, expires: undefined, originalMaxAge: cookieAge(cookie) })
-      .filter(([, value]) => value !== undefined).sort());
+function storable(session, storedCookie) {
   const cookie = session.cookie?.toJSON?.() ?? session.cookie;
-  const isSame = storedCookie && attributes(cookie) === attributes(storedCookie);
-  return JSON.stringify({ ...session, cookie: isSame ? storedCookie : cookie });
+  const isSame = storedCookie && cookieAge(cookie) === cookieAge(storedCookie)
+    && Object.keys({ ...cookie, ...storedCookie })
+      .every((name) => name === 'expires' || name === 'originalMaxAge' || matches(cookie?.[name], storedCookie[name]));
+  return { ...session, cookie: isSame ? storedCookie : cookie };
 }
 
 module.exports = {
-  changedKeys, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, serialize,
+  changedKeys, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject, storable,
 };

@@ -5,6 +5,7 @@ const {
   changedKeys, cookieAge, copyData, dataKeys, hasExpired, isCarriedOver, merge, parseObject,
 } = require('./data');
 const { HoldfastError, SessionBusyError, hasCode, ignoring } = require('./errors');
+const { copy } = require('./json');
 const { Locks } = require('./locks');
 const { Migration } = require('./migration');
 const { Snapshot } = require('./snapshot');
@@ -82,12 +83,13 @@ class Lifecycle {
     if (typeof stored !== 'object') return undefined;
     const found = this.#client.decode(stored.data, 'a stored session');
     if (!found) return undefined;
-    let session = found;
+    snapshot.record(found, stored.version);
     if (open?.id === id && open.deferred) {
-      session = JSON.parse(merge(JSON.stringify(open.deferred), open.text, stored.data));
+      snapshot.record(JSON.parse(merge(JSON.stringify(open.deferred), open.text, stored.data)), stored.version);
+      snapshot.isAhead = true;
       open.sharedKeys = changedKeys(open.deferred, open.data);
     }
-    snapshot.record(JSON.stringify(session), stored.version);
+    const session = copy(snapshot.data);
     snapshot.user = stored.user;
     const idle = this.#idle(session);
     snapshot.needsTouch = !options.slide && idle - stored.ttl / 1000 >= Math.min(SLIDE_SECONDS, idle / 10);
@@ -133,7 +135,7 @@ class Lifecycle {
       const movesDeadline = source.isCutShort || cookieAge(session.cookie) !== source.age;
       const options = { ip: snapshot.visit?.ip, ...this.#renewal(session, movesDeadline) };
       snapshot.isGone = !await this.#replace(source, snapshot, session, options, defersData ? source.data : session);
-      if (defersData) snapshot.deferred = JSON.parse(snapshot.serialize(session));
+      if (defersData) snapshot.deferred = snapshot.capture(session);
       // The check fails if another request has replaced the id, and a change is therefore lost.
       else if (snapshot.isGone) await this.locks.save(source, source.serialize(session), { dryrun: true }, snapshot.visit);
     } else if (!defersData) {
@@ -167,10 +169,10 @@ class Lifecycle {
       const isMoved = source.isStored && !source.isGone
         && await this.#replace(source, target, session, options, defersData ? kept : session);
       if (!isMoved) await this.#create(target, defersData ? empty : session, options);
-      if (defersData) target.deferred = JSON.parse(target.serialize(session));
+      if (defersData) target.deferred = target.capture(session);
     } catch (error) {
       // Without this, a later save could store the user's identity under the old id.
-      copyData(JSON.parse(JSON.stringify(source.known)), session);
+      copyData(copy(source.known), session);
       if (source.isStored && source !== snapshot) this.#switch(snapshot, source, session);
       else Object.assign(snapshot, { isLogin: false, needsData: true });
       throw error;
@@ -195,7 +197,7 @@ class Lifecycle {
       if (isWritten === false) throw new HoldfastError('NOSESSION');
       if (isWritten) {
         copyData(current, session);
-        snapshot.record(text, read.version);
+        snapshot.record(JSON.parse(text), read.version);
         return;
       }
     }
@@ -277,7 +279,8 @@ class Lifecycle {
   /** @type {(snapshot: Snapshot, session: Data, options: Options) => Promise<void>} */
   async #create(snapshot, session, options) {
     const { id, visit } = snapshot;
-    const text = snapshot.serialize(session);
+    const data = snapshot.capture(session);
+    const text = JSON.stringify(data);
     try {
       await this.#client.create(text, { id, ...this.#attributes(session, visit), ...options });
     } catch (error) {
@@ -287,7 +290,7 @@ class Lifecycle {
       if (typeof stored === 'object' && options.user && stored.user !== options.user) throw error;
       snapshot.isGone = typeof stored !== 'object' || !await this.#client.set(id, text, {});
     }
-    this.#saved(snapshot, text, 1);
+    this.#saved(snapshot, data, 1);
   }
 
   /**
@@ -303,8 +306,7 @@ class Lifecycle {
   /** @type {(snapshot: Snapshot, session: Data, mayUnlock: boolean) => Promise<void>} */
   async #write(snapshot, session, mayUnlock) {
     const { id, version, age, visit } = snapshot;
-    const text = snapshot.serialize(session);
-    if (text === snapshot.text) {
+    if (snapshot.matches(session)) {
       const { needsTouch } = snapshot;
       Object.assign(snapshot, { deferred: undefined, needsTouch: false });
       // No data is lost and the response may have started, so a failed extension is only logged.
@@ -312,13 +314,14 @@ class Lifecycle {
       if (needsTouch) await this.#client.touch(id, { ip: visit?.ip, ...options }).catch(() => {});
       return;
     }
+    const data = snapshot.capture(session);
     const hasNewAge = cookieAge(session.cookie) !== age;
     if (snapshot.isCutShort && !hasNewAge) await this.renew(snapshot, session);
-    snapshot.isGone = !await this.#merge(snapshot, text, mayUnlock && !hasNewAge);
+    snapshot.isGone = !await this.#merge(snapshot, JSON.stringify(data), mayUnlock && !hasNewAge);
     if (snapshot.isGone) return;
     if (hasNewAge) await this.renew(snapshot, session);
     // The version stays, because Holdfast may have merged changes that this request has not seen.
-    this.#saved(snapshot, text, version);
+    this.#saved(snapshot, data, version);
   }
 
   /**
@@ -346,7 +349,7 @@ class Lifecycle {
    */
   async #replace(source, target, session, options, contents) {
     const { visit } = target;
-    const mine = source.serialize({ ...contents, cookie: session.cookie });
+    const mine = source.capture({ ...contents, cookie: session.cookie });
     const abandoned = target.predecessor?.abandoned;
     const owner = source.user ?? this.#userIn(source.data, source);
     const changesUser = Boolean(owner && options.user) && options.user !== owner;
@@ -354,32 +357,37 @@ class Lifecycle {
     // meant to start empty.
     const keepsData = !changesUser && (!abandoned || isCarriedOver(abandoned, session, target.isLogin));
     let { version } = source;
-    let data = mine;
+    // Unchanged data is not sent, unless it has to replace a concurrent change.
+    let data = source.matches(mine) && !source.isAhead ? undefined : mine;
     for (let attempt = 0; attempt < this.#store.constructor.MERGES_MAX; attempt += 1) {
+      const text = data && JSON.stringify(data);
       const isMoved = await this.#client
-        .regenerate(source.id, { id: target.id, version, data, token: visit?.lock?.token, ...options })
+        .regenerate(source.id, { id: target.id, version, data: text, token: visit?.lock?.token, ...options })
         .catch(ignoring('CONFLICT'));
       if (isMoved === false) return false;
       if (isMoved) {
-        if (data !== mine) copyData(JSON.parse(merge(source.serialize(session), mine, data)), session);
+        if (text && data !== mine) {
+          copyData(JSON.parse(merge(source.serialize(session), JSON.stringify(mine), text)), session);
+        }
         if (visit?.lock) visit.lock.id = target.id;
         if (visit) visit.superseded ??= source;
         target.user = source.user;
-        this.#saved(target, data, version + 1);
+        this.#saved(target, data ?? mine, data ? version + 1 : version);
         return true;
       }
       const stored = await this.#client.get(source.id, { ip: visit?.ip });
       if (typeof stored !== 'object' || !parseObject(stored.data)) return false;
       ({ version } = stored);
-      if (keepsData && !visit?.lock?.isExclusive) await this.locks.save(source, mine, { dryrun: true }, visit);
-      if (keepsData) data = merge(mine, source.text, stored.data);
+      const myText = JSON.stringify(mine);
+      if (keepsData && !visit?.lock?.isExclusive) await this.locks.save(source, myText, { dryrun: true }, visit);
+      data = keepsData ? JSON.parse(merge(myText, source.text, stored.data)) : mine;
     }
     throw new HoldfastError('CONFLICT too many requests are writing this session');
   }
 
-  /** @type {(snapshot: Snapshot, text: string, version: number) => void} */
-  #saved(snapshot, text, version) {
-    snapshot.record(text, version);
+  /** @type {(snapshot: Snapshot, data: Data, version: number) => void} */
+  #saved(snapshot, data, version) {
+    snapshot.record(data, version);
     if (snapshot.visit) snapshot.visit.hasWritten = true;
   }
 

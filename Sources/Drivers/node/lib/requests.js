@@ -112,7 +112,7 @@ class Requests {
     if (snapshot.predecessor || snapshot.deferred) return true;
     if (!snapshot.isStored) return dataKeys(session).length > 0 || options?.saveUninitialized === true;
     try {
-      return snapshot.serialize(session) !== snapshot.text;
+      return !snapshot.matches(session);
     } catch {
       // The save reports the value that cannot be serialized.
       return true;

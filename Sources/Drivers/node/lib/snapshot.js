@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 'use strict';
-const { cookieAge, serialize } = require('./data');
+const { cookieAge, storable } = require('./data');
+const { copy, matches } = require('./json');
 
 /** @typedef {import('./data').Data} Data */
 
@@ -11,9 +12,12 @@ const snapshots = new WeakMap();
 class Snapshot {
   /** The version to send with a write. Zero means that the session is not stored. */
   version = 0;
-  text = '{}';
-  /** @type {Data} */
+  /** @type {Data} A copy that the app cannot reach. */
   data = {};
+  /** @type {string | undefined} */
+  #text;
+  /** The data includes the deferred changes of an unfinished login, which Holdfast does not have yet. */
+  isAhead = false;
   /** @type {Data | undefined} The request's data when the id changed ahead of it. A later save stores the data. */
   deferred;
   /** @type {string[]} The deferred keys that a lookup has seen. Its save may store them first, which is no conflict. */
@@ -66,13 +70,17 @@ class Snapshot {
   }
 
   /**
-   * @param {string} text
+   * @param {Data} data
    * @param {number} version
    */
-  record(text, version) {
-    Object.assign(this, { text, version, data: JSON.parse(text), sharedKeys: [] });
+  record(data, version) {
+    this.#text = undefined;
+    Object.assign(this, { data, version, isAhead: false, sharedKeys: [] });
     Object.assign(this, { predecessor: undefined, deferred: undefined, isLogin: false, needsTouch: false });
   }
+
+  /** The base of a merge. It is not the stored text, because the daemon compares it with this driver's JSON. */
+  get text() { return (this.#text ??= JSON.stringify(this.data)); }
 
   /** The data to compare with in order to recognize a login or a logout. */
   get known() { return this.deferred ?? this.data; }
@@ -82,7 +90,13 @@ class Snapshot {
   get age() { return cookieAge(this.data.cookie); }
 
   /** @param {Data} session */
-  serialize(session) { return serialize(session, this.data.cookie); }
+  matches(session) { return matches(storable(session, this.data.cookie), this.data); }
+
+  /** @type {(session: Data) => Data} Returns the session as it would be stored now. */
+  capture(session) { return copy(storable(session, this.data.cookie)); }
+
+  /** @param {Data} session */
+  serialize(session) { return JSON.stringify(storable(session, this.data.cookie)); }
 }
 
 module.exports = { Snapshot };

@@ -163,7 +163,7 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
     const snapshot = Snapshot.of(session, id);
     if (!snapshot.isStored && !snapshot.isGone) return callBack(this.#client.touch(id, {}), done);
     // A subclass that overrides set() must see every write, and nothing else.
-    if (snapshot.serialize(session) === snapshot.text) return this.#save(id, session, done);
+    if (snapshot.matches(session)) return this.#save(id, session, done);
     return this.set(id, session, done);
   }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How the commands of concurrent visitors are spread over connections.
+// What the store sends, and over how many connections.
 'use strict';
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
@@ -10,12 +10,14 @@ const { newStore, site, unique, until } = require('./support');
 /** Forwards connections to the daemon. `holding` keeps back a command until that many are waiting. */
 async function relay(t) {
   const sockets = [];
+  const received = [];
   let hold;
   const server = net.createServer((socket) => {
     const daemon = net.connect(process.env.APP_URL).on('error', () => {});
     sockets.push(socket);
     daemon.pipe(socket);
     socket.on('error', () => {}).on('close', () => daemon.destroy()).on('data', (chunk) => {
+      received.push(chunk);
       const count = hold ? `${chunk}`.split(`\n${hold.name}\r`).length - 1 : 0;
       if (count === 0) daemon.write(chunk);
       else hold.waiting.push({ socket, count, forward: () => daemon.write(chunk) });
@@ -26,6 +28,7 @@ async function relay(t) {
   return {
     url: `redis://127.0.0.1:${server.address().port}`,
     sockets,
+    received,
     /** Runs the tasks concurrently, and returns the number of connections on which their command waited. */
     async holding(name, tasks) {
       const waiting = [];
@@ -77,4 +80,19 @@ test('a command succeeds after all idle connections were lost', async (t) => {
   // As after a reboot of the daemon's host, each connection learns of its loss only when it is used.
   for (const socket of sockets) socket.removeAllListeners('data').on('data', () => socket.destroy());
   assert.deepEqual(await store.devices(unique()), []);
+});
+
+test('a login sends the data only with its one write', async (t) => {
+  const { url, received } = await relay(t);
+  const { store, browser } = await site(t, { url });
+  const [visitor, cart] = [browser(), unique()];
+  await visitor.visit((request) => { request.session.cart = cart; });
+  received.length = 0;
+  await visitor.visit(async (request) => {
+    await store.login(request, unique());
+    request.session.name = 'Ada';
+  });
+  assert.deepEqual(received.join('').match(new RegExp(`SESSION\\.\\w+|${cart}`, 'g')),
+    ['SESSION.GET', 'SESSION.REGENERATE', 'SESSION.SET', cart, cart]);
+  assert.deepEqual(await visitor.read(({ session }) => [session.cart, session.name]), [cart, 'Ada']);
 });
