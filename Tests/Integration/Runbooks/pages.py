@@ -21,13 +21,11 @@ BACKUP = _blocks("backup.md", """
     override_guard start_node start_sentinel count_keys temporary_daemon temporary_status delete_plain_sessions
     log_out_everybody let_in""")
 CHANGES = _blocks("changes.md", "deploy resize replace rotate recover renew change_ca add_tls")
-COLD_START = _blocks("cold-start.md", "check show_reason override")
 EXISTING_SERVERS = _blocks("existing-servers.md", "install guard traffic")
 NODES = _blocks("nodes.md", """
     stop_new_host start_new_host reset_sentinel check_sentinel list_nodes forget_node add_node promote replace_seed
     check_health wait_redundant restart_node switch_master switch_shard restart_sentinel check_replica""")
-PATCHING = _blocks("patching.md", "settle_sentinel settle_cluster patch list_outdated")
-GUARD = _blocks("guard.md", "setup override")
+GUARD = _blocks("guard.md", "setup override settle_sentinel settle_cluster patch list_outdated check show_reason")
 README = _blocks("../../../README.md", "demo session journal install app traffic")
 UPGRADING = _blocks("../../../.github/CHANGELOG.md", "packages servers daemon_settings guard_settings restart")
 WALKTHROUGH = _blocks("walkthrough.md", "prepare generate_sentinel generate_cluster install check reboot settle")

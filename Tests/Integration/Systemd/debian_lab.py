@@ -9,7 +9,7 @@ from pathlib import Path
 import resp
 from debian_host import PACKAGES, STEP_SECONDS, DebianTerminal, Host
 from operator_steps import OperatorSteps
-from pages import PATCHING, WALKTHROUGH
+from pages import GUARD, WALKTHROUGH
 from process_lab import poll
 
 SERVER_HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
@@ -130,7 +130,7 @@ class DebianLab(OperatorSteps):
 
     def spread_masters(self):
         if self.is_cluster:
-            self.app.run(PATCHING.settle_cluster + "settle")
+            self.app.run(GUARD.settle_cluster + "settle")
 
     def check_doctor(self, event):
         output = self.app.run(WALKTHROUGH.check)

@@ -11,7 +11,7 @@ from debian_host import PACKAGES
 from debian_lab import DEPLOYMENT, SERVER_HOSTS, check
 from debian_load import INTERVAL_SECONDS, undisturbed
 from operator_steps import expect
-from pages import PATCHING, UPGRADING
+from pages import GUARD, UPGRADING
 
 
 def old_version():
@@ -76,7 +76,7 @@ def add_settings(lab):
 
 def restart_nodes(lab):
     processes = run_ids(lab.nodes)
-    operate(lab, PATCHING.settle_sentinel + UPGRADING.restart, hosts=" ".join(SERVER_HOSTS))
+    operate(lab, GUARD.settle_sentinel + UPGRADING.restart, hosts=" ".join(SERVER_HOSTS))
     expect("nodes that did not restart", [each for each in run_ids(lab.nodes) if each in processes], [])
     journal = "".join(lab.hosts[host].guard_log() for host in SERVER_HOSTS)
     check("the new guards handed over", "Handed over" in journal and "did not finish" not in journal, journal)

@@ -7,7 +7,7 @@ import upgrade
 from debian_lab import SERVER_HOSTS, check
 from debian_load import undisturbed
 from operator_steps import expect
-from pages import COLD_START, PATCHING
+from pages import GUARD
 from process_lab import poll
 from upgrade_load import TAGS
 
@@ -43,7 +43,7 @@ def patch(lab):
     # No handover is possible in an earlier step that stops all hosts.
     unfinished = journal().count("did not finish")
     # An operator's shell does not exit when a command fails.
-    script = "set +e\n" + (PATCHING.settle_cluster if lab.is_cluster else PATCHING.settle_sentinel) + PATCHING.patch
+    script = "set +e\n" + (GUARD.settle_cluster if lab.is_cluster else GUARD.settle_sentinel) + GUARD.patch
     script = script.replace(" ".join(SERVER_HOSTS), " ".join(addresses))
     with undisturbed(lab, "patching"):
         hosts[0].run("sudo touch /etc/broken")
@@ -62,7 +62,7 @@ def upgrade_redis(lab):
     upgraded = set()
 
     def outdated(host):
-        return sorted(lab.hosts[host].run(PATCHING.list_outdated).split())
+        return sorted(lab.hosts[host].run(GUARD.list_outdated).split())
 
     def install(server):
         if server.host not in upgraded:
@@ -111,7 +111,7 @@ def cold_start(lab):
         host.attempt("sudo systemctl poweroff")
         poll("the end of a shutdown", host.has_ended, seconds=180)
     first.boot()
-    lab.terminal.repeat(COLD_START.show_reason, SERVER_HOSTS[0], lambda journal: "To start anyway" in journal)
+    lab.terminal.repeat(GUARD.show_reason, SERVER_HOSTS[0], lambda journal: "To start anyway" in journal)
     for command in ("status", "doctor"):
         output = lab.app.attempt(f"sudo holdfast {command}")[1]
         check(f"{command} mentions the guard", "holdfast-force-start" in output, output)
@@ -122,7 +122,7 @@ def cold_start(lab):
     check("two hosts resume with every write", counts == [3] * len(keys), counts)
     last.boot()
     lab.spread_masters()
-    lab.app.run(COLD_START.check)
+    lab.app.run(GUARD.check)
     lab.check_doctor("the cold start")
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Types the session commands of guides/existing-servers.md into redis-cli, before and after a failover."""
+"""Types the session commands of quick-start.md into redis-cli on an app host, before and after a failover."""
 import contextlib
 import re
 import subprocess
@@ -7,10 +7,14 @@ from pathlib import Path
 
 import topology
 from debian_lab import check
+from pages import EXISTING_SERVERS
 
-PAGE = Path(topology.PROJECT, "Sources/Documentation/guides/existing-servers.md").read_text(encoding="utf-8")
-CLIENT, = re.findall(r"`(sudo redis-cli -s \S+)`", PAGE)
-CREATE, LOCK, GET, LOCK_AGAIN, SET = re.findall(r"(?m)^ *\| `(SESSION\.[^`]+)` \|", PAGE)
+PAGE = Path(topology.PROJECT, "Sources/Documentation/quick-start.md").read_text(encoding="utf-8")
+CLIENT, = re.findall(r"sudo redis-cli -s \S+", EXISTING_SERVERS.traffic)
+# The commands that are left out repeat LOCK_AGAIN with WAIT.
+CREATE, LOCK, LOCK_AGAIN, GET, SET, _, _ = (
+    command.replace("$id", "<id>").replace("$(head -n 1 lock.txt)", "<token>")
+    for command in re.findall(r"(?m)redis-cli .* (SESSION\..*?)(?: [|>] |$)", PAGE))
 END = "end-of-reply"
 
 

@@ -14,7 +14,8 @@ from topology import HOST, MASTER_NAME, wait_until
 
 PORT, PASSWORD = NODE_PORTS[0], "a-password"
 NAME, HOSTS = "first.invalid", Path("/etc/hosts")
-SETUP, OVERRIDE = re.findall(r"(?s)```sh\n(.*?)```", Path(__file__).with_name("guard.md").read_text())
+# The walkthrough suite runs the page's later blocks.
+SETUP, OVERRIDE = re.findall(r"(?s)```sh\n(.*?)```", Path(__file__).with_name("guard.md").read_text())[:2]
 
 
 def shell(script):
