@@ -16,18 +16,21 @@ use Illuminate\Contracts\Encryption\Encrypter;
 /** @internal Laravel's session format, with the settings `session.encrypt` and `session.serialization`. */
 final class LaravelFormat implements LinkingFormat
 {
+    /** @var list<array{string, string}> The last two ciphertexts, each with its text: a save compares them. */
+    private array $texts = [];
+    /** @var array{string, ?array<mixed>} The last result of `decode()`, with its data. A save needs the read's. */
+    private array $decoded = ['', null];
+
     public function __construct(public string $guard, public string $serialization, public ?Encrypter $encrypter)
     {
     }
 
-    public function decode(string $data, bool $allowsClasses = false): ?array
+    public function decode(string $data): ?array
     {
-        $text = $this->decrypt($data);
-        $values = $this->serialization === 'json'
-            ? json_decode($text, true)
-            : PhpSerializer::unserializeArray($text, $allowsClasses);
-        // Laravel's keys are names, so a JSON list is not a session.
-        return is_array($values) && ($values === [] || $values !== array_values($values)) ? $values : null;
+        if ($data !== $this->decoded[0]) {
+            $this->decoded = [$data, $this->parse($data, false)];
+        }
+        return $this->decoded[1];
     }
 
     public function userOf(array $values): ?string
@@ -46,12 +49,12 @@ final class LaravelFormat implements LinkingFormat
 
     public function withLinks(string $data, array $ids): string
     {
-        return $this->encode([LinkedLogins::KEY => $ids] + $this->decode($data, true));
+        return $this->encode([LinkedLogins::KEY => $ids] + $this->parse($data, true));
     }
 
     public function merge(string $mine, string $base, string $theirs): ?string
     {
-        $decode = fn (string $data): ?array => $data === '' ? [] : $this->decode($data, true);
+        $decode = fn (string $data): ?array => $data === '' ? [] : $this->parse($data, true);
         [$mine, $base, $theirs] = array_map($decode, [$mine, $base, $theirs]);
         if ($mine === null || $base === null || $theirs === null) {
             return null;
@@ -88,18 +91,47 @@ final class LaravelFormat implements LinkingFormat
 
     public function encrypt(string $text): string
     {
-        return $this->encrypter?->encrypt($text) ?? $text;
+        if ($this->encrypter === null) {
+            return $text;
+        }
+        $this->remember($data = $this->encrypter->encrypt($text), $text);
+        return $data;
     }
 
     /** Returns an empty string if the data cannot be decrypted. */
     public function decrypt(string $data): string
     {
+        if ($this->encrypter === null) {
+            return $data;
+        }
+        foreach ($this->texts as [$known, $text]) {
+            if ($known === $data) {
+                return $text;
+            }
+        }
         try {
-            $text = $this->encrypter?->decrypt($data) ?? $data;
-            return is_string($text) ? $text : '';
+            $text = $this->encrypter->decrypt($data);
         } catch (DecryptException) {
             return '';
         }
+        $this->remember($data, $text = is_string($text) ? $text : '');
+        return $text;
+    }
+
+    private function remember(string $data, string $text): void
+    {
+        $this->texts = [[$data, $text], ...array_slice($this->texts, 0, 1)];
+    }
+
+    /** @return ?array<mixed> */
+    private function parse(string $data, bool $allowsClasses): ?array
+    {
+        $text = $this->decrypt($data);
+        $values = $this->serialization === 'json'
+            ? json_decode($text, true)
+            : PhpSerializer::unserializeArray($text, $allowsClasses);
+        // Laravel's keys are names, so a JSON list is not a session.
+        return is_array($values) && ($values === [] || $values !== array_values($values)) ? $values : null;
     }
 
     /**
@@ -124,12 +156,12 @@ final class LaravelFormat implements LinkingFormat
     private static function idsByGuard(array $values): array
     {
         $ids = [];
-        foreach ($values as $key => $id) {
-            // The key ends with the hash of the guard's class name.
-            $isId = preg_match('/^login_(.+)_[0-9a-f]{40}$/', (string) $key, $match)
-                && (is_scalar($id) || $id instanceof \Stringable) && (string) $id !== '';
-            if ($isId) {
-                $ids[$match[1]] ??= (string) $id;
+        $keys = array_keys($values);
+        // The key ends with the hash of the guard's class name.
+        foreach (preg_filter('/^login_(.+)_[0-9a-f]{40}$/D', '$1', $keys) as $index => $guard) {
+            $id = $values[$keys[$index]];
+            if ((is_scalar($id) || $id instanceof \Stringable) && (string) $id !== '') {
+                $ids[$guard] ??= (string) $id;
             }
         }
         return $ids;

@@ -40,6 +40,8 @@ final class Store extends BaseStore
     private bool $isNew = true;
     /** The user that the data named when it was read, or at the last login or logout. */
     private ?string $knownUser = null;
+    /** Whether a login has just issued the id, and nothing has asked for it yet. */
+    private bool $isIdSecret = false;
     private mixed $configuredMinutes = null;
 
     public function __construct(string $name, Handler $handler)
@@ -55,8 +57,15 @@ final class Store extends BaseStore
         $this->suspended = [];
     }
 
+    public function getId(): string
+    {
+        $this->isIdSecret = false;
+        return parent::getId();
+    }
+
     public function setId($id): void
     {
+        $this->isIdSecret = false;
         if ($this->request !== null && $id === $this->id) {
             return;
         }
@@ -94,6 +103,10 @@ final class Store extends BaseStore
     {
         if ($this->request === null) {
             return parent::migrate($destroy);
+        }
+        // A guard calls this before its login event, and apps call it again afterward. The login's id serves both.
+        if ($this->isIdSecret || $this->isLoginPending()) {
+            return true;
         }
         $id = $this->generateSessionId();
         $this->session()->rotate($id);
@@ -170,6 +183,7 @@ final class Store extends BaseStore
         }
         $this->knownUser = $this->handler->format->userOf($this->attributes);
         $this->useId($id);
+        $this->isIdSecret = true;
     }
 
     /** @internal Revokes the stored session. Attributes that remain are saved as an anonymous session. */
@@ -265,6 +279,14 @@ final class Store extends BaseStore
         }
         $cookie = $isHttps && config('session.secure') === null ? $cookie->withSecure(true) : $cookie;
         return $cookie->withSameSite($cookie->getSameSite() ?? Cookie::SAMESITE_LAX);
+    }
+
+    /** Whether `migrate()` was called by the main guard for a new user, whom the event or else `save()` logs in. */
+    private function isLoginPending(): bool
+    {
+        $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 4);
+        return in_array('updateSession', array_column($frames, 'function'), true)
+            && !in_array($this->handler->format->userOf($this->attributes), [null, $this->knownUser], true);
     }
 
     private function isSubRequest(): bool

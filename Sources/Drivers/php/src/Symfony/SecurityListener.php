@@ -19,6 +19,9 @@ use Symfony\Component\Security\Http\Event\LogoutEvent;
 /** @internal Applies the firewalls' events to the session. */
 final class SecurityListener implements EventSubscriberInterface
 {
+    /** The request attribute with the session key of the firewall's token. A stateless firewall has none. */
+    private const TOKEN_KEY = '_security_firewall_run';
+
     public function __construct(
         private Settings $settings,
         private Sessions $sessions,
@@ -29,19 +32,28 @@ final class SecurityListener implements EventSubscriberInterface
     public static function getSubscribedEvents(): array
     {
         return [
-            // After the session fixation strategy (0), and before a remember-me cookie is created (-64).
-            LoginSuccessEvent::class => ['onLogin', -16],
+            // Around the session fixation strategy (0), and before a remember-me cookie is created (-64).
+            LoginSuccessEvent::class => [['beforeLogin', 1], ['onLogin', -16]],
             LoginFailureEvent::class => 'onFailure',
             LogoutEvent::class => ['onLogout', -16],
         ];
     }
 
+    /** `onLogin()` gives a new user a new id, so the fixation strategy does not have to issue one too. */
+    public function beforeLogin(LoginSuccessEvent $event): void
+    {
+        $storage = self::storageOf($event);
+        if ($storage !== null) {
+            $storage->start();
+            $user = SymfonyFormat::userOfToken($event->getAuthenticatedToken());
+            $storage->isLoginPending = $storage->usedSession()->user() !== $user;
+        }
+    }
+
     public function onLogin(LoginSuccessEvent $event): void
     {
         [$request, $token] = [$event->getRequest(), $event->getAuthenticatedToken()];
-        // The session key of the firewall's token. A stateless firewall has none.
-        $key = $request->attributes->get('_security_firewall_run');
-        $storage = $key === null ? null : HttpSession::storageOf($request);
+        [$key, $storage] = [$request->attributes->get(self::TOKEN_KEY), self::storageOf($event)];
         if ($storage === null) {
             return;
         }
@@ -79,5 +91,11 @@ final class SecurityListener implements EventSubscriberInterface
         if ($this->settings->countFailedLogins && $badge instanceof UserBadge) {
             $this->sessions->countFailedLogin($badge->getUserIdentifier());
         }
+    }
+
+    private static function storageOf(LoginSuccessEvent $event): ?Storage
+    {
+        $request = $event->getRequest();
+        return $request->attributes->get(self::TOKEN_KEY) === null ? null : HttpSession::storageOf($request);
     }
 }

@@ -22,6 +22,8 @@ final class Storage implements SessionStorageInterface
     /** Whether this request revoked the session, and whether it changed the session's lifetime. */
     public bool $wasDestroyed = false;
     public bool $hasNewLifetime = false;
+    /** @internal Whether `login()` is about to change the id, so that the next `regenerate()` need not. */
+    public bool $isLoginPending = false;
     private ?Session $session = null;
     private string $id = '';
     private bool $isStarted = false;
@@ -99,9 +101,11 @@ final class Storage implements SessionStorageInterface
     public function regenerate(bool $destroy = false, ?int $lifetime = null): bool
     {
         $this->start();
-        $id = Session::generateId();
-        $this->session()->rotate($id);
-        $this->id = $id;
+        if (!$this->isLoginPending) {
+            $this->session()->rotate($id = Session::generateId());
+            $this->id = $id;
+        }
+        $this->isLoginPending = false;
         if ($destroy) {
             $this->metadata->stampNew($lifetime ?? $this->cookieLifetime);
         }
@@ -163,7 +167,7 @@ final class Storage implements SessionStorageInterface
     public function login(string $user): void
     {
         $this->start();
-        $id = Session::generateId();
+        [$id, $this->isLoginPending] = [Session::generateId(), false];
         $tokens = SymfonyFormat::tokensOf($this->values);
         if (!$this->session()->login($user, $id, null, SymfonyFormat::usersOf($tokens))) {
             // The session was revoked during this request, which also ends the logins of other firewalls.
@@ -215,6 +219,7 @@ final class Storage implements SessionStorageInterface
         $this->session?->release();
         [$this->session, $this->id, $this->knownTokens] = [null, '', []];
         $this->isStarted = $this->isAbandoned = $this->wasDestroyed = $this->hasNewLifetime = false;
+        $this->isLoginPending = false;
     }
 
     private function session(): Session

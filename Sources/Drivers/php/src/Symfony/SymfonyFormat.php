@@ -77,12 +77,9 @@ final class SymfonyFormat implements LinkingFormat
      */
     public static function tokensOf(array $values): array
     {
-        return array_filter(
-            (array) ($values[self::ATTRIBUTES] ?? []),
-            static fn (mixed $value, int|string $key): bool => is_string($value)
-                && str_starts_with((string) $key, '_security_'),
-            ARRAY_FILTER_USE_BOTH
-        );
+        $attributes = (array) ($values[self::ATTRIBUTES] ?? []);
+        $keys = preg_grep('/^_security_/', array_keys($attributes));
+        return array_filter(array_intersect_key($attributes, array_flip($keys)), 'is_string');
     }
 
     /**

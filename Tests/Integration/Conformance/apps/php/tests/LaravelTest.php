@@ -43,6 +43,48 @@ runTests([
         $worker($id, fn () => Auth::id());
         same([false, $version], [str_contains($data, $user), command('SESSION.GET', $id)[1]]);
     },
+    'a login issues one id, unless the app has seen that id and replaces it' => function (): void {
+        $pages = [
+            ['GET REGENERATE SET', fn () => null],
+            ['GET REGENERATE SET', fn ($session) => $session->regenerate()],
+            ['GET REGENERATE REGENERATE SET', fn ($session) => [$session->getId(), $session->regenerate()][0]],
+        ];
+        foreach ($pages as [$expected, $page]) {
+            $old = worker()(null, fn ($session) => $session->put('a', 1))->id;
+            same($expected, commandsOf(function (string $path) use ($old, $page): void {
+                $user = newName();
+                $response = worker(['holdfast.url' => $path])($old, fn ($session)
+                    => [Auth::loginUsingId($user), $page($session)][1]);
+                same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $response->id)[2]]);
+                same(false, $response->result === $response->id);
+            }));
+        }
+    },
+    'a login that fails before its event is not stored under the old id' => function (): void {
+        $old = worker()(null, fn ($session) => $session->put('a', 1))->id;
+        $worker = worker([], function (Container $app): void {
+            $app['events']->forget(Events\Login::class);
+            $app['events']->listen(Events\Login::class, fn () => throw new Exception());
+        });
+        $user = newName();
+        $response = $worker($old, fn () => Auth::loginUsingId($user));
+        same([500, null], [$response->status, command('SESSION.GET', $old)]);
+        same($user, command('SESSION.GET', $response->id)[2]);
+    },
+    'a request decrypts its session once' => function (): void {
+        $encrypter = new class (random_bytes(16)) extends Illuminate\Encryption\Encrypter {
+            public int $decryptions = 0;
+
+            public function decrypt($payload, $unserialize = true): mixed
+            {
+                $this->decryptions++;
+                return parent::decrypt($payload, $unserialize);
+            }
+        };
+        $worker = fn () => worker(['session.encrypt' => true], fn ($app) => $app->instance('encrypter', $encrypter));
+        $id = $worker()(null, fn ($session) => $session->put('n', 1))->id;
+        same([2, 1], [$worker()($id, fn ($session) => $session->increment('n'))->result, $encrypter->decryptions]);
+    },
     'a failed write carries the new id' => function (): void {
         $id = logIn($worker = worker(), $user = newName());
         $response = $worker($id, fn ($session) => [$session->regenerate(), $session->put('a', oversized())]);
@@ -456,7 +498,7 @@ runTests([
     },
     'the printed setup keeps the cache out of the database of the sessions' => function (): void {
         $key = 'session:{' . hash('sha256', logIn(worker(), newName())) . '}';
-        $printed = Dotenv\Dotenv::parse(printedBlocks('laravel.md', 'Native sessions')[0]);
+        $printed = Dotenv\Dotenv::parse(printedBlocks('laravel.md', 'Native sessions')[1]);
         $connection = new Connection(new Address(getenv('APP_URL')), new Settings());
         // Laravel's default is database 1, and cache:clear flushes the whole database.
         $hasSession = fn (int $database) => $connection->call(['EXISTS', $key], [], $database);

@@ -258,6 +258,18 @@ runTests([
         $response = $start($id, 'null');
         same(['1', $id], [$response->body, $response->id ?? $id]);
     },
+    'a page sends only the commands that it needs' => function (): void {
+        $pages = [
+            '' => 'LOCK UNLOCK',
+            '$_SESSION["a"]++;' => 'LOCK SET',
+            '$sessions->login(newName());' => 'LOCK REGENERATE SET',
+        ];
+        foreach ($pages as $code => $expected) {
+            $cookie = 'Cookie: PHPSESSID=' . page(null, '$_SESSION["a"] = 1;')->id;
+            same($expected, commandsOf(fn (string $path)
+                => bare("\$sessions = PhpSessions::start(['url' => '$path'] + \$settings); $code", $cookie)));
+        }
+    },
     'an id is no longer than those of PHP' => fn () => same(32, strlen(loggedIn(newName()))),
     'an exception of the app is not an outage' => function (): void {
         same(500, page(null, 'throw new RedisException("NOMASTER");')->status);

@@ -49,21 +49,28 @@ function steps(?string $id, array ...$steps): object
     return get($id, '/do?steps=' . urlencode(json_encode($steps)));
 }
 
-/** Serves a page that a listener makes public, and that tells Symfony to leave its cache headers unchanged. */
-function publicPage(array $settings, array $server = []): Response
+/** Serves the request with a kernel of its own, which has these settings and perhaps a listener for its response. */
+function handleWith(array $settings, Request $request, ?Closure $onResponse = null): Response
 {
     [$original, $_ENV['HOLDFAST']] = [$_ENV['HOLDFAST'], json_encode($settings + holdfastSettings())];
     ob_start();
     try {
         ($kernel = new SymfonyApp\Kernel('prod', false))->boot();
-        $kernel->getContainer()->get('event_dispatcher')->addListener('kernel.response', fn ($event) => $event
-            ->getResponse()->setSharedMaxAge(60)->headers->set('Symfony-Session-NoAutoCacheControl', 'true'));
-        $query = ['steps' => '[["set", "a", "1"]]'];
-        return $kernel->handle(Request::create('/do', 'GET', $query, ['PHPSESSID' => newName()], [], $server));
+        $onResponse && $kernel->getContainer()->get('event_dispatcher')->addListener('kernel.response', $onResponse);
+        return $kernel->handle($request);
     } finally {
         ob_end_clean();
         $_ENV['HOLDFAST'] = $original;
     }
+}
+
+/** Serves a page that a listener makes public, and that tells Symfony to leave its cache headers unchanged. */
+function publicPage(array $settings, array $server = []): Response
+{
+    $query = ['steps' => '[["set", "a", "1"]]'];
+    $request = Request::create('/do', 'GET', $query, ['PHPSESSID' => newName()], [], $server);
+    return handleWith($settings, $request, fn ($event) => $event
+        ->getResponse()->setSharedMaxAge(60)->headers->set('Symfony-Session-NoAutoCacheControl', 'true'));
 }
 
 runTests([
@@ -112,6 +119,17 @@ runTests([
         same($user, command('SESSION.GET', $id)[2]);
         same(false, get($id, "/ready?user=$user&password=right")->cookie);
         same([true, null], [get($id, '/logout')->cookie->isCleared(), command('SESSION.GET', $id)]);
+    },
+    'a login issues one id, and a later rotation another' => function (): void {
+        foreach (['GET REGENERATE SET' => [], 'GET REGENERATE REGENERATE SET' => [['rotate']]] as $expected => $later) {
+            $old = steps(null, ['set', 'a', '1'])->id;
+            same($expected, commandsOf(function (string $path) use ($old, $later): void {
+                $query = ['steps' => json_encode([['login', $user = newName()], ...$later])];
+                $response = handleWith(['url' => $path], Request::create('/do', 'GET', $query, ['PHPSESSID' => $old]));
+                $id = $response->headers->getCookies()[0]->getValue();
+                same([null, $user], [command('SESSION.GET', $old), command('SESSION.GET', $id)[2]]);
+            }));
+        }
     },
     'ignored options are logged' => function (): void {
         [$container, $log] = [new ContainerBuilder(), new ArrayObject()];
@@ -254,15 +272,8 @@ runTests([
     },
     'a rejected login gives 409' => function (): void {
         steps(null, ['login', $user = newName()]);
-        $settings = $_ENV['HOLDFAST'];
-        $_ENV['HOLDFAST'] = json_encode(['limit' => 1, 'limit_policy' => 'reject'] + holdfastSettings());
-        try {
-            $request = Request::create("/ready?user=$user&password=right");
-            $response = (new SymfonyApp\Kernel('prod', false))->handle($request);
-        } finally {
-            $_ENV['HOLDFAST'] = $settings;
-        }
-        same(409, $response->getStatusCode());
+        $request = Request::create("/ready?user=$user&password=right");
+        same(409, handleWith(['limit' => 1, 'limit_policy' => 'reject'], $request)->getStatusCode());
     },
     'the bundle needs a namespace' => function (): void {
         $container = new ContainerBuilder();

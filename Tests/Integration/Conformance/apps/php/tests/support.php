@@ -183,6 +183,17 @@ function renewalsOf(Closure $body): array
     return array_map(fn (string $line) => $line === "1\n", file($log));
 }
 
+/** Runs the body with a socket path, and returns the names of the session commands that it sends. */
+function commandsOf(Closure $body): string
+{
+    touch($log = getenv('APP_GATES') . '/' . newName());
+    withServer(relay(function (string $request) use ($log): void {
+        preg_match('/SESSION\.(\w+)/', $request, $name);
+        file_put_contents($log, "$name[1] ", FILE_APPEND);
+    }), $body);
+    return trim(file_get_contents($log));
+}
+
 /** A previous store with these sessions by id. The closure runs before each read. */
 function fallback(array $rows, ?Closure $onRead = null): Fallback
 {
