@@ -53,7 +53,7 @@ final class PhpSessions extends Sessions
      */
     public static function start(#[\SensitiveParameter] array $settings = [], array $options = []): self
     {
-        ResponseGuard::install(new Settings($settings));
+        ResponseGuard::install();
         $sessions = new self($settings);
         IgnoredOptions::among($sessions->settings, $options, self::IGNORED_START_OPTIONS);
         IgnoredOptions::ofStockStore($sessions->settings, ['save_path' => isset($options['save_path'])]);
@@ -69,7 +69,7 @@ final class PhpSessions extends Sessions
      */
     public static function register(#[\SensitiveParameter] array $settings = []): self
     {
-        ResponseGuard::install(new Settings($settings));
+        ResponseGuard::install();
         ResponseGuard::overrideApp();
         return new self($settings);
     }

@@ -37,6 +37,8 @@ final class Socket
         $this->stream = $stream ?: throw new ConnectionException(
             "cannot connect to $target: " . ($cause ?: $warning) . '. Check the "url" setting and that holdfastd runs.'
         );
+        // By default, PHP makes two system calls for every 8 KiB.
+        stream_set_chunk_size($this->stream, self::CHUNK_BYTES);
     }
 
     /**
@@ -48,10 +50,11 @@ final class Socket
     public function exchange(#[\SensitiveParameter] array $command): mixed
     {
         $this->deadline = self::now() + $this->timeout;
-        $bytes = '*' . count($command) . "\r\n";
+        $lines = ['*' . count($command)];
         foreach ($command as $argument) {
-            $bytes .= '$' . strlen((string) $argument) . "\r\n$argument\r\n";
+            array_push($lines, '$' . strlen((string) $argument), $argument);
         }
+        $bytes = implode("\r\n", [...$lines, '']);
         for ($sent = 0; $sent < strlen($bytes); $sent += $count) {
             $count = @fwrite($this->armed(), substr($bytes, $sent, self::CHUNK_BYTES)) ?: throw $this->failure();
         }

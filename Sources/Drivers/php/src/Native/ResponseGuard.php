@@ -29,12 +29,13 @@ final class ResponseGuard
 
     private static bool $isBuffering = false;
     private static ?Handler $handler = null;
+    private static ?Settings $settings = null;
     private static bool $overridesApp = false;
 
     /** Buffers the output from now on, unless it is an event stream, and handles the package's uncaught exceptions. */
-    public static function install(Settings $settings): void
+    public static function install(): void
     {
-        self::isEventStream() || self::buffer($settings);
+        self::isEventStream() || self::buffer();
         $previous = set_exception_handler(static function (Throwable $error) use (&$previous): void {
             if ($error instanceof UnavailableException || $error instanceof SessionLimitException && !$previous) {
                 self::respond($error);
@@ -62,11 +63,11 @@ final class ResponseGuard
     /** Covers an app that has no such buffer at the end, because it removed it or did not call `install()`. */
     public static function protectEnd(Settings $settings, Handler $handler): void
     {
-        self::$handler = $handler;
+        [self::$settings, self::$handler] = [$settings, $handler];
         self::$isBuffering || self::watchHeaders();
         // Registering during shutdown puts this after the app's own shutdown functions.
-        register_shutdown_function('register_shutdown_function', static function () use ($settings): void {
-            session_status() === PHP_SESSION_ACTIVE && self::buffer($settings);
+        register_shutdown_function('register_shutdown_function', static function (): void {
+            session_status() === PHP_SESSION_ACTIVE && self::buffer();
         });
     }
 
@@ -96,7 +97,7 @@ final class ResponseGuard
     }
 
     /** Takes the place of a plain buffer, such as PHP's `output_buffering`, so that `ob_flush()` goes as far as before. */
-    private static function buffer(Settings $settings): void
+    private static function buffer(): void
     {
         if (self::$isBuffering) {
             return;
@@ -107,17 +108,17 @@ final class ResponseGuard
         $earlier = $replaces ? ob_get_clean() : '';
         // A buffer without a limit may be capturing output that must not be sent.
         $chunkBytes = $replaces && $top['chunk_size'] === 0 ? 0 : self::BUFFER_BYTES;
-        $callback = static fn (string $output, int $phase): string => self::pass($output, $phase, $settings);
+        $callback = static fn (string $output, int $phase): string => self::pass($output, $phase);
         self::$isBuffering = ob_start($callback, $chunkBytes);
         echo $earlier;
     }
 
-    private static function pass(string $output, int $phase, Settings $settings): string
+    private static function pass(string $output, int $phase): string
     {
         if ($phase & PHP_OUTPUT_HANDLER_FINAL) {
             self::$isBuffering = false;
             // Otherwise, the app has removed the buffer.
-            Caller::isEngine() ? $output = self::save($settings) ?? $output : self::watchHeaders();
+            Caller::isEngine() ? $output = self::save() ?? $output : self::watchHeaders();
         }
         headers_sent() || $phase & PHP_OUTPUT_HANDLER_CLEAN || self::finishHeaders();
         return $output;
@@ -131,7 +132,7 @@ final class ResponseGuard
     }
 
     /** Returns the body that replaces the page if the session has failed. */
-    private static function save(Settings $settings): ?string
+    private static function save(): ?string
     {
         try {
             session_write_close();
@@ -140,7 +141,7 @@ final class ResponseGuard
             // It is reported below.
         }
         if ($error !== null && !$error instanceof UnavailableException && !$error instanceof SessionLimitException) {
-            $settings->log('the session could not be saved: ' . $error->getMessage());
+            self::$settings?->log('the session could not be saved: ' . $error->getMessage());
         }
         return $error === null || headers_sent() ? null : self::prepareErrorPage($error);
     }
