@@ -8,4 +8,5 @@ PROJECT = HERE.parents[2]
 # What `prepare` installs, and the results.
 CACHE = PROJECT / ".build-compare"
 
-sys.path += [str(HERE.parent), *(str(PROJECT / "Tests/Integration" / name) for name in ("Drivers", "HostLoss"))]
+sys.path += [str(HERE.parent),
+             *(str(PROJECT / "Tests/Integration" / name) for name in ("Drivers", "HostLoss", "Conformance"))]

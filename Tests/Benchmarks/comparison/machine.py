@@ -18,6 +18,6 @@ def describe() -> str:
     banner = subprocess.run(["redis-server", "--version"], executable=topology.server_program(), capture_output=True,
                             text=True, check=True).stdout
     server = f"{banner.split()[0]} {re.findall(r'v=([0-9.]+)', banner)[0]}"
-    return (f"Clients, proxies and servers share {cores()} cores ({models[0] if models else platform.machine()}), with "
+    return (f"Measured on {cores()} cores ({models[0] if models else platform.machine()}), with "
             f"{server} on {platform.freedesktop_os_release()['PRETTY_NAME']} and "
             f"Linux {platform.release().split('-')[0]}.")

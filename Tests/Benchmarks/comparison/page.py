@@ -17,11 +17,6 @@ def _part(name: str) -> tuple[Path, re.Match[str]]:
                        f"<!-- end {name} -->; restore them")
 
 
-def read(name: str) -> str:
-    _, match = _part(name)
-    return match[1].strip()
-
-
 def write(parts: dict[str, str], charts: dict[str, str]) -> None:
     for name, markdown in parts.items():
         path, match = _part(name)

@@ -6,12 +6,12 @@ from pathlib import Path
 from . import page
 from .cluster_cpu import CLUSTER
 from .crashes import CRASHES
+from .drivers import DRIVER_COST
 from .durability import DELAY, DURABILITY
 from .events import GUARDED_EVENTS, ROUTINE_EVENTS
 from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
 from .host_loss import CLUSTER_HOST_LOSS, SENTINEL_HOST_LOSS
-from .page_cost import PAGE_COST
 from .section import Results, paragraph, progress
 from .slow_nodes import SLOW_NODES
 from .throughput import CPU
@@ -19,7 +19,7 @@ from .throughput import CPU
 SECTIONS = {"events": ROUTINE_EVENTS, "guarded-events": GUARDED_EVENTS,
             "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS, "slow-nodes": SLOW_NODES,
             "failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
-            "delay": DELAY, "pages": PAGE_COST, "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER,
+            "delay": DELAY, "drivers": DRIVER_COST, "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER,
             "footprint": FOOTPRINT}
 
 
@@ -42,16 +42,15 @@ def _load(directory: Path, name: str) -> Results:
 def show(directory: Path, names: list[str], writes_page: bool) -> list[str]:
     """Prints the tables, and draws the charts next to the results. Returns the failures that the results record."""
     saved = {name: _load(directory, name) for name in names}
-    machines = {results["machine"] for results in saved.values()}
-    if len(machines) > 1:
-        raise RuntimeError(f"the results in {directory} come from different machines; name the sections of one")
-    parts, charts = {"machine": paragraph(machines.pop())}, {}
-    print(parts["machine"])
+    parts, charts = {}, {}
     for name, results in saved.items():
         if not results["runs"]:
             continue
-        parts[name] = SECTIONS[name].markdown(results)
-        print(f"\n## {name}\n\n{parts[name]}", flush=True)
+        print(f"\n## {name}")
+        for part, render in ((f"{name}-headline", SECTIONS[name].headline), (name, SECTIONS[name].markdown)):
+            if render:
+                parts[part] = f"{render(results)}\n\n{paragraph(results['machine'])}"
+                print(f"\n{parts[part]}", flush=True)
         if draw := SECTIONS[name].chart:
             charts[name] = draw(results)
             (directory / f"{name}.svg").write_text(charts[name])
@@ -60,7 +59,5 @@ def show(directory: Path, names: list[str], writes_page: bool) -> list[str]:
     if writes_page and failures:
         progress(f"{page.PATH.name} is unchanged, because the results include failures.")
     elif writes_page:
-        if page.read("machine") != parts["machine"] and (others := [name for name in SECTIONS if name not in saved]):
-            progress(f"The page now describes another machine. Also write these sections: {' '.join(others)}")
         page.write(parts, charts)
     return failures

@@ -19,6 +19,7 @@ class Options:
     crashes: int
     jobs: int
     events: Sequence[str]
+    drivers: Sequence[str]
 
 
 @dataclass(frozen=True)
@@ -26,6 +27,8 @@ class Section:
     measure: Callable[[Options], Results]
     markdown: Callable[[Results], str]
     chart: Callable[[Results], str] | None = None
+    # The table for the manual. The rest of a section goes to RESULTS.md.
+    headline: Callable[[Results], str] | None = None
 
 
 def progress(text: str) -> None:

@@ -21,6 +21,7 @@ WARMUP_REQUESTS = 10_000
 PEERS = ["nutcracker", "HAProxy"]
 # Like the peers, this variation does not wait for the replicas.
 VARIATION = "Holdfast, asynchronous"
+NAMES = ["Holdfast", VARIATION, *PEERS]
 
 
 class Workload(NamedTuple):
@@ -55,22 +56,26 @@ def fill(address: str | tuple[str, int]) -> None:
 def benchmark(target: Target, workload: Workload, requests: int) -> dict[str, float]:
     name, lab, proxy = target
     command = ["redis-benchmark", "--csv", "-s", proxy.socket, "-n", str(requests), "-r", str(KEYS),
-               "-c", str(workload.clients), "-P", str(workload.pipeline), workload.command, "key:__rand_int__"]
+               "-c", str(workload.clients), "-P", str(workload.pipeline), workload.command,
+               "counter:__rand_int__" if workload.command == "INCR" else "key:__rand_int__"]
     command += {"SET": ["x" * VALUE_BYTES], "SETEX": ["86400", "x" * VALUE_BYTES]}.get(workload.command, [])
     Path(lab.folder, "benchmark.log").unlink(missing_ok=True)
     ports = lab.master_ports if isinstance(lab, Lab) else []
     for port in ports:
         ask(port, "CONFIG", "RESETSTAT")
-    before = cpu.process_seconds(proxy.process)
+    masters = [lab.ports[port] for port in ports]
+    before, masters_before = cpu.process_seconds(proxy.process), cpu.process_seconds(*masters)
     status = lab.run("benchmark", command[0], command).wait(600)
     seconds = cpu.process_seconds(proxy.process) - before
+    masters_seconds = cpu.process_seconds(*masters) - masters_before
     if status != 0:
         raise RuntimeError(f"redis-benchmark failed on {name}:\n{lab.log_of('benchmark')}")
     executed = sum(int(info(port, "stats")["total_commands_processed"]) for port in ports)
     if ports and name != "Floor" and executed < requests:
         raise RuntimeError(f"{name} forwarded only {executed} of {requests} requests to Redis")
     *_, report = csv.DictReader(lab.log_of("benchmark", 2).splitlines())
-    return {"cpu_microseconds": seconds * 1e6 / requests, "requests_per_second": float(report["rps"])}
+    return {"cpu_microseconds": seconds * 1e6 / requests, "masters_microseconds": masters_seconds * 1e6 / requests,
+            "requests_per_second": float(report["rps"])}
 
 
 def interleave(targets: list[Target], workloads: list[Workload], rounds: int, seconds: float) -> list[dict[str, Any]]:
@@ -116,22 +121,26 @@ def ratio(ours: list[float], theirs: list[float]) -> str:
     return spread((one / other for one, other in zip(ours, theirs, strict=True)), 2)
 
 
-def markdown(results: Results) -> str:
-    names = ["Holdfast", VARIATION, *PEERS]
-    costs, rates = [], []
+def headline(results: Results) -> str:
+    rows = []
     for load in dict.fromkeys(run["load"] for run in results["runs"]):
         ours, _, *others, floor = columns = [values(results, "cpu_microseconds", load, name)
-                                             for name in (*names, "Floor")]
-        costs.append([load, *(spread(each, 2) for each in columns),
-                      ratio(ours, min(others, key=statistics.median)), ratio(ours, floor)])
-        ours, _, *others = columns = [values(results, "requests_per_second", load, name) for name in names]
-        rates.append([load, *(spread(rate / 1000 for rate in each) for each in columns),
-                      ratio(ours, max(others, key=statistics.median))])
+                                             for name in (*NAMES, "Floor")]
+        rows.append([load, *(spread(each, 2) for each in columns),
+                     ratio(ours, min(others, key=statistics.median)), ratio(ours, floor)])
+    return table(["Proxy CPU per request, µs", *NAMES, "Floor", "Ratio to best peer", "Ratio to floor"], rows)
+
+
+def markdown(results: Results) -> str:
+    rows = []
+    for load in dict.fromkeys(run["load"] for run in results["runs"]):
+        ours, _, *others = columns = [values(results, "requests_per_second", load, name) for name in NAMES]
+        rows.append([load, *(spread(rate / 1000 for rate in each) for each in columns),
+                     ratio(ours, max(others, key=statistics.median))])
     return "\n\n".join([
-        table(["Proxy CPU per request, µs", *names, "Floor", "Ratio to best peer", "Ratio to floor"], costs),
-        table(["Thousand requests/s", *names, "Ratio to best peer"], rates),
+        table(["Thousand requests/s", *NAMES, "Ratio to best peer"], rows),
         paragraph(f"Rounds: {results['rounds']}, with runs of about {results['seconds']:g} s. "
                   f"Peers: {', '.join(results['peers'])}.")])
 
 
-CPU = Section(measure, markdown)
+CPU = Section(measure, markdown, headline=headline)
