@@ -42,7 +42,8 @@ function configuration(): array
 $app = new Foundation\Application(RECIPE);
 $app->singleton(Contracts\Debug\ExceptionHandler::class, Foundation\Exceptions\Handler::class);
 $app->singleton(Contracts\Http\Kernel::class, Foundation\Http\Kernel::class);
-$app->loadEnvironmentFrom('block1')->bootstrapWith([Foundation\Bootstrap\LoadEnvironmentVariables::class]);
+$app->loadEnvironmentFrom(VARIANT === 'native' ? 'block2' : 'block1');
+$app->bootstrapWith([Foundation\Bootstrap\LoadEnvironmentVariables::class]);
 $app->instance('env', 'production');
 $app->instance('config', new Illuminate\Config\Repository(configuration()));
 $app->instance('request', $request = Request::capture());

@@ -12,8 +12,7 @@ if ($_SERVER['REQUEST_URI'] === '/ready') {
 eval(match (VARIANT) {
     'phpredis' => block(3),
     'without-header-remove' => preg_replace('/header_remove.*/', '', block(3)),
-    // The rest of the block lists the helpers, such as logout().
-    'native' => explode("\n\n", block(1))[0],
+    'native' => block(2),
 });
 $cart = $_SESSION['cart'] = withAdditions($_SESSION['cart'] ?? []);
 session_write_close();

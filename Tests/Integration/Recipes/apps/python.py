@@ -23,7 +23,7 @@ def run_setup(**names):
     """Runs the section's setup code, and returns its variables."""
     if not IS_NATIVE:
         code = block(1)
-    # The first block is the installation command. The second relies on the default socket path, so add the lab's.
+    # The setup relies on the default socket path, so add the lab's.
     elif "Holdfast(" in block(2):
         code = block(2).replace("Holdfast(", f"Holdfast(url={SOCKET!r}, ")
     else:
@@ -48,8 +48,6 @@ def serve_django():
 
     names = run_setup(CACHES={"default": {"BACKEND": "django.core.cache.backends.locmem.LocMemCache"}},
                       INSTALLED_APPS=[], MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"])
-    for name in ("INSTALLED_APPS", "MIDDLEWARE"):
-        names[name] = [entry for entry in names[name] if entry is not ...]
     if VARIANT == "django-redis":
         names["CACHES"]["sessions"].update(eval(f"{{{block(2)}}}", names))
     if not IS_NATIVE:

@@ -5,7 +5,8 @@ require_relative 'cart'
 
 shop = Rack::Builder.app do
   use Rack::Config, &Cart::HTTPS
-  instance_eval(File.read('block1'), 'block1')
+  setup = ENV.fetch('APP_VARIANT') == 'native' ? 'block2' : 'block1'
+  instance_eval(File.read(setup), setup)
   run Cart
 end
 

@@ -19,7 +19,9 @@ class Shop < Rails::Application
   config.logger = Logger.new($stderr, level: :warn)
   config.log_level = :warn
   config.action_dispatch.rescue_responses['Redis::CommandError'] = :service_unavailable unless NATIVE
-  initializer(:recipe, after: :load_config_initializers, before: :build_middleware_stack) { load './block1' }
+  initializer(:recipe, after: :load_config_initializers, before: :build_middleware_stack) do
+    load NATIVE ? './block2' : './block1'
+  end
   routes.append { get '/:page', to: Cart }
 end
 

@@ -42,7 +42,7 @@ final class Shop extends Kernel implements EventSubscriberInterface
     public function registerBundles(): iterable
     {
         yield new FrameworkBundle();
-        foreach (VARIANT === 'native' ? eval('return [' . block(1) . '];') : [] as $class => $environments) {
+        foreach (VARIANT === 'native' ? eval('return [' . block(2) . '];') : [] as $class => $environments) {
             yield new $class();
         }
     }
@@ -68,7 +68,7 @@ final class Shop extends Kernel implements EventSubscriberInterface
         // As in a new project.
         $session = ['storage_factory_id' => 'session.storage.factory.native'];
         $container->extension('framework', ['secret' => 'recipes', 'session' => $session]);
-        $container->import(RECIPE . (VARIANT === 'native' ? '/block2' : '/block1'), 'yaml');
+        $container->import(RECIPE . (VARIANT === 'native' ? '/block3' : '/block1'), 'yaml');
         if (VARIANT === 'phpredis') {
             $container->extension('framework', ['session' => ['handler_id' => null]]);
         }

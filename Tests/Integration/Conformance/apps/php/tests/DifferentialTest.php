@@ -9,7 +9,7 @@ declare(strict_types=1);
 
 require __DIR__ . '/support.php';
 
-const TABLE = __DIR__ . '/../../../../../../Sources/Documentation/frameworks/differences.md';
+const TABLE = __DIR__ . '/../../../../../../Sources/Drivers/DIFFERENCES.md';
 
 define('URL', serve(__DIR__ . '/differential/index.php'));
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 SEEDS = range(20 if os.environ.get("HOLDFAST_LONG") == "1" else 2)
-TABLE = Path(os.environ["PACKAGE_SOURCES"], "../../Documentation/frameworks/differences.md")
+TABLE = Path(os.environ["PACKAGE_SOURCES"], "../DIFFERENCES.md")
 KEYS = ("'a'", "'cart'", "'sid'", "'ü'")
 VALUES = ("0", "1", "True", "None", "''", "'é\\n'", "1.5", "[]", "(1, 2)", "{'items': [{'n': 1}]}")
 READ_ALL = "dict(s.items())"

@@ -118,7 +118,7 @@ class RackDifferentialTest < Minitest::Test
 
   def test_each_listed_difference_occurs_and_none_is_a_regression
     seen = Operations::DIFFERING.select { |_, extra| SEEDS.map { |seed| differs?(seed, extra) }.any? }.keys
-    listed = File.read("#{PROJECT}/Sources/Documentation/frameworks/differences.md", encoding: 'UTF-8')
+    listed = File.read("#{PROJECT}/Sources/Drivers/DIFFERENCES.md", encoding: 'UTF-8')
     assert_equal listed.scan(/^\| Rack, Rails \| `(\w+)`/).flatten.sort, [*seen, 'redis_internals'].sort
   end
 
