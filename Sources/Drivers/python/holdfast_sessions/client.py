@@ -2,37 +2,32 @@
 """The blocking client, for Django and Flask."""
 from __future__ import annotations
 
-import contextlib
-import threading
-import weakref
+import os
 from collections.abc import Callable
 from typing import Any, cast
 
 import redis
-from redis.backoff import NoBackoff
-from redis.retry import Retry
 
 from . import namespaces
 from .address import Address
 from .errors import is_password_error, logger, raise_as_own
 from .lock import SessionLock
+from .lock_keeper import LockKeeper
 from .memory import shared_memory
 from .operation import Command, Operation, T, text
 from .options import Options
-from .pool import Pool
+from .pool import PooledRedis
 from .subscription import Subscription
-
-# A thread uses one connection at a time. redis-py 8 would otherwise fail the 101st thread.
-_CONNECTIONS_MAX = 10_000
 
 
 class Client:
-    """Runs operations. It connects on first use and is thread-safe; redis-py's pool reconnects after a fork."""
+    """Runs operations. It connects on first use, reconnects after a fork, and is thread-safe."""
 
     def __init__(self, options: Options) -> None:
         self.address = Address.parse(options)
         self.redis = self._connect(0)
         self._databases: dict[int, Any] = {}
+        self._keeper = LockKeeper(self.run)
         self.subscription = Subscription(self.address, self.run)
 
     def call(self, *arguments: Any) -> Any:
@@ -65,21 +60,10 @@ class Client:
             raise_as_own(error)
 
     def keep_alive(self, lock: SessionLock) -> Callable[[], object]:
-        """Extends the lock from a thread until the returned function is called."""
-        stopped, interval, count = threading.Event(), lock.extension_seconds, lock.extensions_max
-        # The lock of a session that was dropped without a release must expire.
-        extend = weakref.WeakMethod(lock.extend)
-
-        def repeat() -> None:
-            for _ in range(count):
-                if stopped.wait(interval) or (method := extend()) is None:
-                    return
-                self.run(method())
-                del method
-        # If the process cannot start a thread, the lock lasts for its TTL.
-        with contextlib.suppress(RuntimeError):
-            threading.Thread(target=repeat, name="holdfast-lock", daemon=True).start()
-        return stopped.set
+        """Extends the lock until the returned function is called."""
+        if self._keeper.process != os.getpid():
+            self._keeper = LockKeeper(self.run)
+        return self._keeper.keep_alive(lock)
 
     def _execute(self, arguments: tuple[Any, ...], backend: Any) -> Any:
         self.subscription.resume_after_fork()
@@ -97,12 +81,7 @@ class Client:
         return self._databases[number]
 
     def _connect(self, database: int) -> Any:
-        if self.address.scheme == "memory":
-            return shared_memory
-        pool = Pool(
-            connection_class=self.address.connection_class(redis), max_connections=_CONNECTIONS_MAX, db=database,
-            retry=Retry(NoBackoff(), 0), **self.address.arguments)
-        return redis.Redis(connection_pool=pool)
+        return shared_memory if self.address.scheme == "memory" else PooledRedis(self.address, database)
 
 
 def log_failure(address: Address, command: Command | None, error: redis.RedisError) -> None:

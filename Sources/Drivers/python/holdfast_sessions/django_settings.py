@@ -10,6 +10,7 @@ from typing import Any
 from django.conf import settings
 from django.contrib.sessions.backends.cache import KEY_PREFIX
 from django.core.cache import caches
+from django.core.signals import setting_changed
 from django.utils.module_loading import import_string
 from redis.connection import parse_url
 
@@ -22,8 +23,8 @@ from .options import SETTING_NAMES, Options
 DJANGO_ID = re.compile(r"[a-z0-9]{32}")
 
 
+@functools.cache
 def options() -> Options:
-    """Reads the settings on each call, so `override_settings` takes effect."""
     hooks = {option: _hook(SETTING_NAMES[option]) for option in ("invalidate_remember_tokens", "fallback")}
     return Options.from_settings(lambda setting: getattr(settings, setting, None), hooks)
 
@@ -63,6 +64,7 @@ def _warn_of_ignored_settings() -> None:
             ignored.warn_of_stock_setting(name)
 
 
+@functools.cache
 def previous_store() -> PreviousStore | None:
     """Describes the cache that `HOLDFAST_MIGRATE_FROM` names. The cache's own serializer decodes its sessions."""
     alias = getattr(settings, "HOLDFAST_MIGRATE_FROM", None)
@@ -91,3 +93,12 @@ def _database(cache: dict[str, Any]) -> int:
         return int(parse_url(url).get("db", default))
     except ValueError:
         raise ConfigurationError("The LOCATION of the HOLDFAST_MIGRATE_FROM cache must be a Redis URL.") from None
+
+
+def _forget(**_: Any) -> None:
+    """Makes `override_settings` take effect."""
+    options.cache_clear()
+    previous_store.cache_clear()
+
+
+setting_changed.connect(_forget)

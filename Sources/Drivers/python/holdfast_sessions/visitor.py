@@ -2,6 +2,7 @@
 """What a request reveals about the visitor's device."""
 from __future__ import annotations
 
+import functools
 import ipaddress
 import json
 from typing import NamedTuple
@@ -18,11 +19,7 @@ class Visitor(NamedTuple):
     @classmethod
     def from_request(cls, address: str | None, user_agent: str | None) -> Visitor:
         """Drops an address that is not an IP address, such as the peer of a Unix socket."""
-        try:
-            ip = str(ipaddress.ip_address((address or "").partition("%")[0]))
-        except ValueError:
-            ip = None
-        return cls(ip, user_agent[:_USER_AGENT_LENGTH_MAX] if user_agent else None)
+        return cls(_ip(address or ""), user_agent[:_USER_AGENT_LENGTH_MAX] if user_agent else None)
 
     @property
     def ip_arguments(self) -> list[str]:
@@ -34,3 +31,11 @@ class Visitor(NamedTuple):
         app = {"remember_me": True} if has_remember_me else {}
         remembered = {"remembered": "no"} if self.is_known_unremembered else {}
         return [*self.ip_arguments, "META", json.dumps({**agent, **app, **remembered})]
+
+
+@functools.lru_cache(maxsize=1024)
+def _ip(address: str) -> str | None:
+    try:
+        return str(ipaddress.ip_address(address.partition("%")[0]))
+    except ValueError:
+        return None
