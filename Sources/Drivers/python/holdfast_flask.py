@@ -14,6 +14,7 @@ import contextlib
 import contextvars
 import dataclasses
 import importlib.util
+import json
 import os
 import sys
 import weakref
@@ -26,7 +27,6 @@ if importlib.util.find_spec("holdfast_sessions") is None:
     sys.path.append(os.path.dirname(os.path.realpath(__file__)))
 
 import flask
-from flask.json.tag import TaggedJSONSerializer
 
 from holdfast_sessions import (
     Device, FallbackSession, RememberMeError, Revocation, RevocationEvent, SessionBusyError, SessionConflictError,
@@ -37,6 +37,7 @@ from holdfast_sessions.data import LIFETIME_KEY, Data, DataFormat, custom_lifeti
 from holdfast_sessions.errors import SessionUnavailableError
 from holdfast_sessions.flask_migration import previous_store, warn_of_ignored_settings
 from holdfast_sessions.flask_response import SavingInterface, finish_request, handle_error
+from holdfast_sessions.flask_serializer import Serializer
 from holdfast_sessions.flask_state import (
     REQUEST_ATTRIBUTE, Configuration, RequestState, Session, changeable_state, current_state, is_copy,
 )
@@ -62,7 +63,7 @@ class Holdfast(SavingInterface):
         self._overrides = {"url": socket, "lock": lock, "days": days, **options}
         self._configurations: weakref.WeakKeyDictionary[flask.Flask, Configuration] = weakref.WeakKeyDictionary()
         self._latest: flask.Flask | None = None
-        self._serializer = TaggedJSONSerializer()
+        self._serializer = Serializer()
         if app is not None:
             self.init_app(app)
 
@@ -84,7 +85,8 @@ class Holdfast(SavingInterface):
             return lifetime.total_seconds() if isinstance(lifetime, timedelta) else float(lifetime)
         data_format = DataFormat(
             lambda data: self.dumps(data), lambda data: self.loads(data), idle_seconds,
-            user_key or flask_login_support.USER_KEY, flask_login_support.USER_KEY, options.guest_ids)
+            user_key or flask_login_support.USER_KEY, flask_login_support.USER_KEY, options.guest_ids,
+            self._json_decoder)
         self._configurations[app] = Configuration(
             options, client, data_format, previous_store(app) if migrates else None, has_user_key=user_key is not None)
         self._latest = app
@@ -278,6 +280,10 @@ class Holdfast(SavingInterface):
         # Flask-SocketIO replaces flask.session with a copy, but the helpers and the lock need the original.
         setattr(request, REQUEST_ATTRIBUTE, session._holdfast)
         return session
+
+    def _json_decoder(self) -> json.JSONDecoder | None:
+        is_own = getattr(self.loads, "__func__", None) is Holdfast.loads
+        return self._serializer.json_decoder() if is_own else None
 
     def _check_logins(self) -> None:
         if not self._configuration.has_user_key and not self._uses_flask_login:

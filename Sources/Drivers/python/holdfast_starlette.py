@@ -59,6 +59,7 @@ __all__ = [
 _SCOPE_KEY = "holdfast"
 _STARSESSIONS_ID = re.compile(r"[A-Za-z0-9_-]+")
 _TRY_AGAIN_LATER = 1013
+_JSON_DECODER = json.JSONDecoder()
 
 
 @dataclass(frozen=True)
@@ -94,7 +95,8 @@ class Holdfast:
         self._lifetime = _seconds(lifetime)
         if self._lifetime < 1:
             raise ConfigurationError("The Holdfast setting lifetime must be at least one second.")
-        self._format = DataFormat(_dumps, json.loads, self._idle_seconds, user_key, guest_ids=self._options.guest_ids)
+        self._format = DataFormat(_dumps, json.loads, self._idle_seconds, user_key, guest_ids=self._options.guest_ids,
+                                  json_decoder=lambda: _JSON_DECODER)
         self._previous = PreviousStore(migrate.database, migrate._key, migrate._decode) if migrate else None
 
     async def load(self, request: HTTPConnection) -> dict[str, Any]:

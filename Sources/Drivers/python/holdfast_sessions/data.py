@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, Union
@@ -16,8 +17,10 @@ UserKey = Union[str, Callable[[Mapping[str, Any]], object], Literal[False], None
 
 # Flask and Starlette keep the lifetime of a single session under this key, in seconds.
 LIFETIME_KEY = "_lifetime"
+# Django's name for it.
+EXPIRY_KEY = "_session_expiry"
 # The last write wins for these: the lifetimes, the mark that Flask-Login sets on reads, and flash messages.
-BOOKKEEPING_KEYS = (LIFETIME_KEY, "_session_expiry", "_fresh", "_flashes", "_messages")
+BOOKKEEPING_KEYS = (LIFETIME_KEY, EXPIRY_KEY, "_fresh", "_flashes", "_messages")
 _MISSING = object()
 
 
@@ -40,11 +43,14 @@ def warn_about_zero() -> None:
 class DataFormat:
     dumps: Callable[[Data], bytes]
     loads: Callable[[bytes], Any]
+    # Depends only on the keys that `lifetime_entries` returns.
     idle_seconds: Callable[[Data], float]
     user_key: UserKey
     # A key that the framework sets only at a login.
     login_key: str | None = None
     guest_ids: Sequence[object] | None = None
+    # Returns a decoder that parses each value as `loads` does, if there is one.
+    json_decoder: Callable[[], json.JSONDecoder | None] = lambda: None
 
     def decode(self, encoded: bytes) -> Data | None:
         """Returns None if the data is unreadable."""
@@ -128,6 +134,10 @@ class DataFormat:
     def _member(self, data: Data, key: str) -> object:
         # Encoded values tell 1 from True.
         return self.dumps({key: data[key]}) if key in data else _MISSING
+
+
+def lifetime_entries(data: Data) -> Data:
+    return {key: data[key] for key in (LIFETIME_KEY, EXPIRY_KEY) if key in data}
 
 
 def custom_lifetime(data: Mapping[str, Any]) -> int | None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import dataclasses
+import json
+import sys
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -14,7 +16,7 @@ from django.contrib.sessions.serializers import JSONSerializer
 from django.http import HttpRequest
 
 from . import django_caller, django_settings
-from .data import Data, DataFormat
+from .data import EXPIRY_KEY, Data, DataFormat
 from .django_caller import visitor_of
 from .django_connection import new_lock, run
 from .errors import SessionLimitError
@@ -22,7 +24,7 @@ from .lifecycle import Lifecycle
 from .lock_policy import policy_of
 from .operation import Operation, T
 
-_EXPIRY_KEY = "_session_expiry"
+_JSON_DECODER = json.JSONDecoder()
 _LOGIN_KEYS = (auth.SESSION_KEY, auth.BACKEND_SESSION_KEY, auth.HASH_SESSION_KEY)
 _REQUEST_ATTRIBUTES = ("_state", "_request", "_caller", "_rejection", "failure", "is_locking", "_may_lock")
 _USE_PICKLE = 'To store such values, set SESSION_SERIALIZER = "holdfast_django.PickleSerializer".'
@@ -37,7 +39,8 @@ class SessionStore(SessionBase):
     _validate_session_key: Callable[[str | None], bool]
 
     def __init__(self, session_key: str | None = None) -> None:
-        data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY, auth.SESSION_KEY)
+        data_format = DataFormat(self._dumps, self._loads, self._idle_seconds, auth.SESSION_KEY, auth.SESSION_KEY,
+                                 json_decoder=self._json_decoder)
         self._state = Lifecycle(session_key, django_settings.options(), data_format, django_settings.previous_store())
         super().__init__(session_key)
         #: Whether reading locks the session. Only the middleware sets it, because it also releases the lock.
@@ -66,7 +69,7 @@ class SessionStore(SessionBase):
         attributes, snapshot = state
         SessionStore.__init__(self, snapshot["id"])
         vars(self).update(attributes)
-        vars(self._state).update(snapshot)
+        self._state.restore(snapshot)
 
     @property
     def session_key(self) -> str | None:
@@ -84,7 +87,7 @@ class SessionStore(SessionBase):
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
         self._has_assigned = True
-        self._has_set_expiry |= key == _EXPIRY_KEY
+        self._has_set_expiry |= key == EXPIRY_KEY
         # auth.login() assigns the user first and the hash last. The login is stored when the session is saved, but
         # user_logged_in must see the final id and must not be sent for a rejected login.
         if key == auth.SESSION_KEY:
@@ -112,7 +115,7 @@ class SessionStore(SessionBase):
             self._state.lock = new_lock(options, lambda: policy)
         data = self._run(self._state.load())
         # A fixed expiry date must not slide with the idle timeout.
-        if data.get(_EXPIRY_KEY) and self._idle_seconds(data) <= 0:
+        if data.get(EXPIRY_KEY) and self._idle_seconds(data) <= 0:
             self.delete()
             self._state.forget()
             return {}
@@ -131,6 +134,8 @@ class SessionStore(SessionBase):
         self.modified = True
 
     def cycle_key(self) -> None:
+        if _is_called_by_login():
+            return
         data = self._get_session()
         self._run(self._state.rotate())
         if self.session_key is None and not self._state.is_detached:
@@ -138,7 +143,8 @@ class SessionStore(SessionBase):
         self.modified = True
 
     async def acycle_key(self) -> None:
-        await sync_to_async(self.cycle_key)()
+        if not _is_called_by_login():
+            await sync_to_async(self.cycle_key)()
 
     def clear(self) -> None:
         super().clear()
@@ -230,5 +236,14 @@ class SessionStore(SessionBase):
     def _loads(self, encoded: bytes) -> Any:
         return self.serializer().loads(encoded)
 
+    def _json_decoder(self) -> json.JSONDecoder | None:
+        return _JSON_DECODER if self.serializer is JSONSerializer else None
+
     def _idle_seconds(self, data: Data) -> float:
-        return float(self.get_expiry_age(expiry=data.get(_EXPIRY_KEY)))
+        return float(self.get_expiry_age(expiry=data.get(EXPIRY_KEY)))
+
+
+def _is_called_by_login() -> bool:
+    """Django's login rotates the key just before it assigns the user, which changes the key anyway."""
+    frame = sys._getframe(2)
+    return frame.f_globals is vars(auth) and frame.f_code.co_name in ("login", "alogin")

@@ -89,7 +89,8 @@ def drop_unverified_user(data: Data) -> None:
 def has_only_marked_guest(data: Data, is_unchanged: Callable[[Data], bool]) -> bool:
     """Returns whether the only change is `_fresh`, which Flask-Login adds when it reads a guest's session."""
     is_marked = _manager() is not None and data.get("_fresh") is False and USER_KEY not in data
-    return is_marked and is_unchanged({key: value for key, value in data.items() if key != "_fresh"})
+    return is_marked and not is_unchanged(data) and is_unchanged(
+        {key: value for key, value in data.items() if key != "_fresh"})
 
 
 def current_user() -> Any:

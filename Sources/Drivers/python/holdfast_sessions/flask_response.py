@@ -80,14 +80,17 @@ class SavingInterface(SessionInterface):
             data, even_if_unchanged=refreshes and not state.lifecycle.has_new_id, renews_cookie=renews))
         return refreshes or cookie_lifetime(data) != state.loaded_cookie_lifetime
 
-    def _update_cookies(self, app: flask.Flask, session: Session, response: flask.Response, resends: bool) -> None:
-        lifecycle, name = session._holdfast.lifecycle, self.get_cookie_name(app)
+    def _cookie_attributes(self, app: flask.Flask) -> dict[str, Any]:
         attributes: dict[str, Any] = {
             "domain": self.get_cookie_domain(app), "path": self.get_cookie_path(app),
             "secure": self.get_cookie_secure(app), "httponly": self.get_cookie_httponly(app),
             "samesite": self.get_cookie_samesite(app)}
         if hasattr(self, "get_cookie_partitioned"):  # Flask 3.1 and later.
             attributes["partitioned"] = self.get_cookie_partitioned(app)
+        return attributes
+
+    def _update_cookies(self, app: flask.Flask, session: Session, response: flask.Response, resends: bool) -> None:
+        lifecycle, name = session._holdfast.lifecycle, self.get_cookie_name(app)
         if lifecycle.is_discarded:
             response.headers.setlist("Set-Cookie", [
                 header for header in response.headers.getlist("Set-Cookie")
@@ -96,20 +99,22 @@ class SavingInterface(SessionInterface):
         guest_name, guest_id = name + flask_guest_cookie.SUFFIX, flask_guest_cookie.find_id(sent, name)
         keeps_guest_cookie = False
         if lifecycle.deletes_cookie:
-            response.delete_cookie(name, **attributes)
+            response.delete_cookie(name, **self._cookie_attributes(app))
         elif lifecycle.id is None:
             keeps_guest_cookie = guest_id is not None
         elif lifecycle.id == lifecycle.unchanged_guest_id and not resends:
             keeps_guest_cookie = True
             if lifecycle.cookie and lifecycle.has_new_id:
                 response.set_cookie(guest_name, flask_guest_cookie.value(lifecycle.cookie, lifecycle.id),
-                                    expires=self.get_expiration_time(app, session), **attributes)
+                                    expires=self.get_expiration_time(app, session), **self._cookie_attributes(app))
         elif resends or lifecycle.has_new_id or guest_id:
-            response.set_cookie(name, lifecycle.id, expires=self.get_expiration_time(app, session), **attributes)
+            response.set_cookie(
+                name, lifecycle.id, expires=self.get_expiration_time(app, session), **self._cookie_attributes(app))
         if guest_name in sent and not keeps_guest_cookie:
-            response.delete_cookie(guest_name, **attributes)
+            response.delete_cookie(guest_name, **self._cookie_attributes(app))
         if lifecycle.deletes_remember_cookies:
             flask_login_support.delete_cookie(response)
+            attributes = self._cookie_attributes(app)
             for cookie in lifecycle.options.remember_cookies:
                 if cookie in flask.request.cookies:
                     response.delete_cookie(cookie, **attributes)
@@ -122,7 +127,8 @@ def finish_request(_: BaseException | None) -> None:
     if (state := find_state()) and state.context_id in (None, context_id()):
         if state.lifecycle.next_id:
             state.run(state.lifecycle.discard())
-        state.run(state.lifecycle.release())
+        if state.lifecycle.lock:
+            state.run(state.lifecycle.release())
 
 
 def handle_error(error: Exception) -> flask.Response:

@@ -8,13 +8,13 @@ from typing import Any
 import redis
 
 from . import pending_logins
-from .data import Data
+from .data import Data, lifetime_entries
 from .errors import SessionLimitError, logger
 from .operation import Operation
 from .session_writer import SessionWriter, random_id
 from .users import user_id
 
-# Bounds the device entry of a login whose request never saves.
+# Bounds how long a login whose request never saves counts toward a session limit.
 _PENDING_LOGIN_SECONDS = 600
 
 
@@ -34,7 +34,7 @@ class Lifecycle(SessionWriter):
         is_login_abandoned, self.next_id = self.next_id is not None, None
         if is_login_abandoned or (identity != self._identity and not self.has_explicit_login):
             yield from self._end()
-        if self._starts_over and (changes := self._format.changes(data, self._format.loads(self._base))):
+        if self._starts_over and (changes := self._format.changes(data, self._format.loads(self._base.encoded))):
             dict.clear(data)
             data.update(changes)
             self.is_detached = False
@@ -45,9 +45,9 @@ class Lifecycle(SessionWriter):
             if data:
                 yield from self.create(data)
             return True
-        encoded = self._format.dumps(data)
+        encoded = self._base.encode(data)
         needs_lifetime = renews_cookie and self.has_new_id and self._lifetime_changes(data, renews_cookie)
-        if encoded == self._base and not (even_if_unchanged or self._is_renamed or needs_lifetime):
+        if encoded == self._base.encoded and not (even_if_unchanged or self._is_renamed or needs_lifetime):
             return True
         if identity is not None and self.user is None:
             # The session was stored without its user. This is not a login, so it cannot revive a revoked session.
@@ -104,40 +104,54 @@ class Lifecycle(SessionWriter):
     def begin_login(self, data: Data, login_keys: Sequence[str] = ()) -> Operation[None]:
         """Indexes the session under the user whom the data identifies, so that a revocation finds it from now on.
 
-        The identity is not stored yet: the next save does that, with all other changes and under `next_id`. Only then
-        does the login count, or evict another session. Raises `SessionLimitError` if the login is rejected.
+        The identity is not stored yet: the next save does that, with all other changes and under `next_id`. Raises
+        `SessionLimitError` if the login is rejected.
 
         If `login_keys` names the keys that hold the login, a guest's other changes are stored now, for lookups.
         """
         yield from self.settle()
         name = user_id(self._identify(data))
-        limit = self._limit_arguments if self.options.limit_policy == "reject" else []
-        # A session that is already indexed only has to prove that it is live.
-        is_indexed = name == self.user and not limit and (
-            yield from self._change_id(random_id(), *self.visitor.ip_arguments))
-        if not is_indexed:
-            arguments = ["IDLE", _PENDING_LOGIN_SECONDS, *self._device_arguments, *limit]
-            try:
-                if self.id is None or not (yield from self._index(data, login_keys, name, arguments)):
-                    yield from self._create(random_id(), {}, name, arguments)
-            except SessionLimitError:
-                yield from self._log_out_former_user(data)
-                raise
-            self.user, self._is_provisional = name, True
+        if self.options.limit:
+            yield from self._index_within_limit(data, login_keys, name)
+        else:
+            is_repeated = name == self.user
+            yield from self._index(self._new_id(), data, login_keys, name, self._login_arguments(data))
+            self._lifetime, self._ttl_seconds = lifetime_entries(data), None
+            self._is_provisional |= not is_repeated
+        self.user = name
         self._reserve_login_id()
 
-    def _index(self, data: Data, login_keys: Sequence[str], user: str, arguments: list[Any]) -> Operation[bool]:
+    def _index_within_limit(self, data: Data, login_keys: Sequence[str], user: str) -> Operation[None]:
+        """Only a stored login may evict another session or keep a place, so the save has to change the id again."""
+        limit = self._limit_arguments if self.options.limit_policy == "reject" else []
+        # A session that is already indexed only has to prove that it is live.
+        if user == self.user and not limit and (yield from self._change_id(random_id(), *self.visitor.ip_arguments)):
+            return
+        arguments = ["IDLE", _PENDING_LOGIN_SECONDS, *self._device_arguments, *limit]
+        try:
+            yield from self._index(random_id(), data, login_keys, user, arguments)
+        except SessionLimitError:
+            yield from self._log_out_former_user(data)
+            raise
+        self._is_provisional = True
+
+    def _index(
+        self, new_id: str, data: Data, login_keys: Sequence[str], user: str, arguments: list[Any],
+    ) -> Operation[None]:
         if not login_keys or self.user or self._identity:
-            return (yield from self._change_id(random_id(), "USER", user, *arguments))
+            if self.id is None or not (yield from self._change_id(new_id, "USER", user, *arguments)):
+                yield from self._create(new_id, {}, user, arguments)
+            return
         # Not a copy, because a conflict merges other requests' changes into the data.
         login = {key: data.pop(key) for key in login_keys if key in data}
         try:
-            return (yield from self._regenerate(random_id(), data, user, arguments))
+            if self.id is None or not (yield from self._regenerate(new_id, data, user, arguments)):
+                yield from self._create(new_id, data, user, arguments)
         finally:
             data.update(login)
 
     def _reserve_login_id(self) -> None:
-        self.next_id = self._new_id()
+        self.next_id = self._new_id() if self.options.limit or self.id is None else self.id
         pending_logins.add(self)
 
     def login(self, user: object, data: Data) -> Operation[None]:
@@ -145,17 +159,23 @@ class Lifecycle(SessionWriter):
         yield from self._store_login(user, data, may_create=True)
 
     def _store_login(self, user: object, data: Data, *, may_create: bool) -> Operation[bool]:
-        name, arguments = user_id(user), self._login_arguments(data)
-        # After an error, the login stays pending, so that another save cannot create a revoked session again.
-        new_id = self.next_id or self._new_id()
+        name = user_id(user)
         yield from self.settle()
+        has_final_id = self.next_id is not None and self.next_id == self.id
+        # After an error, the login stays pending, so that another save cannot create a revoked session again.
+        new_id = self.next_id if self.next_id and not has_final_id else self._new_id()
         try:
-            if self.id is None or not (yield from self._regenerate(new_id, data, name, arguments)):
+            if has_final_id and name == self.user and not may_create:
+                is_stored = yield from self._update(data, self._base.encode(data), renews_cookie=False)
+            else:
+                is_stored = self.id is not None and (
+                    yield from self._regenerate(new_id, data, name, self._login_arguments(data)))
+            if not is_stored:
                 if not may_create:
                     # The session was revoked after `begin_login`.
                     self.next_id, self._identity, self.is_discarded = None, name, True
                     return self._detach()
-                yield from self._create(new_id, data, name, arguments)
+                yield from self._create(new_id, data, name, self._login_arguments(data))
         except SessionLimitError:
             yield from self._log_out_former_user(data)
             raise
@@ -211,13 +231,13 @@ class Lifecycle(SessionWriter):
         if data is not None and has_changes:
             if self.next_id or self._is_clearing or self.changes_identity(data):
                 return False
-            yield from self._update(data, self._format.dumps(data), renews_cookie=False)
+            yield from self._update(data, self._base.encode(data), renews_cookie=False)
         yield from self.release()
         return has_changes
 
     def release(self) -> Operation[None]:
         """Releases the lock or turn. A later read, such as one in a streamed body, takes neither."""
-        self._shared_keys = self._exempt_keys()
+        self._shared_keys = self._find_shared_keys()
         lock, self.lock = self.lock, None
         if lock:
             yield from lock.release()

@@ -7,6 +7,7 @@ from typing import Any
 import redis
 
 from . import fallback, superseded
+from .baseline import Baseline
 from .data import Data
 from .errors import error_code, logger
 from .operation import SESSION_ID, Operation, fields, send, text
@@ -30,16 +31,16 @@ class SessionReader(SessionState):
                 self.unchanged_guest_id = self.id
             else:
                 self._is_renamed = bool(found) and self.has_new_id
-        data = self._format.decode(found[0]) if found else None
-        if found and data is not None:
-            self._note_read(found, data)
+        stored = Baseline.read(self._format, found[0]) if found else None
+        if found and stored:
+            self._note_read(found, *stored)
             if found[5:6] == [1] and not self.is_lookup:
                 logger.warning("A session of user %r was used from %s, not from the address of its login.",
                                self.user, self.visitor.ip)
         else:
             self.forget()
         self._is_loaded = True
-        return {} if data is None else data
+        return stored[0] if stored else {}
 
     def exists(self, session_id: str | None) -> Operation[bool]:
         if not session_id:
@@ -94,8 +95,9 @@ class SessionReader(SessionState):
             self.is_detached = is_replaced and superseded.is_protected(str(error))
             self._was_superseded = self.is_detached and not self._is_loaded
             return None, error_code(error) == "NOSESSION" and not is_replaced
-        self._has_former_data = fields(reply)[7:] == [1]
-        return fields(reply), False
+        found = fields(reply)
+        self._has_former_data = found[7:] == [1]
+        return found, False
 
     def _peek(self, *options: Any) -> Operation[Any]:
         """Reads the session without extending it. Returns None if the id is unknown."""

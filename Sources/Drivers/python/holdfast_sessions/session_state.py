@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from .data import Data, DataFormat
+from .baseline import Baseline
+from .data import Data, DataFormat, lifetime_entries
 from .errors import logger
 from .lock import SessionLock
 from .lock_policy import policy_of
@@ -41,7 +42,7 @@ class SessionState:
         self.is_detached = False
         # The app has named the user, so an identity in the data does not decide who is logged in.
         self.has_explicit_login = False
-        # The id that `begin_login` has reserved. It exists in the daemon only after the next save.
+        # The id of a login that has begun. With a session limit, it exists in the daemon only after the next save.
         self.next_id: str | None = None
         # The session is not the visitor's own, so reading it does not count as activity.
         self.is_lookup = False
@@ -53,7 +54,7 @@ class SessionState:
         # The id that this request could not change, because it had already been replaced or revoked.
         self._lost_id: str | None = None
         # The keys that this request's other stores saved before it released its lock or turn.
-        self._shared_keys: list[str] = []
+        self._shared_keys: set[str] = set()
         # The id of a session that still has the data of the `GuestCookie` from which it was adopted.
         self.unchanged_guest_id: str | None = None
         self._format = data_format
@@ -70,9 +71,10 @@ class SessionState:
         self._version = 0
         # The remaining lifetime at the last read, or None once this request has set the lifetime.
         self._ttl_seconds: float | None = None
-        # The encoded data as this request last read or wrote it, and the user whom it identifies.
-        self._base = b""
+        # The data as this request last read or wrote it, the user whom it identifies, and the lifetime that it sets.
+        self._base = Baseline(data_format)
         self._identity: str | None = None
+        self._lifetime: Data = {}
         # The fallback has chosen a new id. Its cookie needs a write first, which detects a concurrent login.
         self._is_renamed = False
         self._has_logged_in = False
@@ -104,7 +106,7 @@ class SessionState:
 
     def is_unchanged(self, data: Data) -> bool:
         is_settled = not self._is_clearing and not self._is_renamed and self.next_id is None
-        return is_settled and self.id is not None and self._format.dumps(data) == self._base
+        return is_settled and self.id is not None and self._base.encode(data) == self._base.encoded
 
     def changes_identity(self, data: Data) -> bool:
         return self._identify(data) != self._identity
@@ -124,9 +126,14 @@ class SessionState:
 
     def snapshot(self) -> dict[str, Any]:
         """The attributes that a copy of the session needs to save its changes. A pending login stays the original's."""
-        names = ("id", "cookie", "user", "is_detached", "_is_loaded", "_version", "_base", "_identity", "_is_clearing")
+        names = ("id", "cookie", "user", "is_detached", "_is_loaded", "_version", "_identity", "_is_clearing")
         pending = {"id": self.next_id, "_identity": self.user} if self.next_id else {}
-        return {**{name: getattr(self, name) for name in names}, **pending}
+        return {**{name: getattr(self, name) for name in names}, "_base": self._base.encoded, **pending}
+
+    def restore(self, snapshot: dict[str, Any]) -> None:
+        vars(self).update(snapshot, _base=Baseline(self._format))
+        if snapshot["_base"] and (stored := Baseline.read(self._format, snapshot["_base"])):
+            self._lifetime, self._base = lifetime_entries(stored[0]), stored[1]
 
     def _identify(self, data: Data) -> str | None:
         return self._format.user(data, self.user)
@@ -135,17 +142,17 @@ class SessionState:
         is_new = identity != self._identity or self.next_id is not None
         return identity is not None and is_new and not self.has_explicit_login
 
-    def _note_read(self, found: list[Any], data: Data) -> None:
-        self._version, self.user = found[1], text(found[2]) or None
+    def _note_read(self, found: list[Any], data: Data, base: Baseline) -> None:
+        self._version, self.user, self._base = found[1], text(found[2]) or None, base
         self._ttl_seconds = found[3] / 1000
-        self._note_stored(data, self._format.dumps(data))
+        self._note_stored(data, base.encoded)
         if not self._is_provisional:
-            self._anonymous_data = None if self.user or self._identity else self._base
+            self._anonymous_data = None if self.user or self._identity else base.encoded
         if found[4]:
             self._move_to(text(found[4]))
 
     def _note_stored(self, data: Data, encoded: bytes) -> None:
-        self._base, self._identity = encoded, self._identify(data)
+        self._base.encoded, self._identity, self._lifetime = encoded, self._identify(data), lifetime_entries(data)
 
     def _move_to(self, session_id: str) -> None:
         for lock in filter(None, {self.lock, SessionLock.enclosing(self.id)}):
@@ -169,7 +176,7 @@ class SessionState:
     def _lifetime_changes(self, data: Data, renews_cookie: bool) -> list[Any]:
         """Returns the options of the `SESSION.TOUCH` that makes the session last as long as its cookie, if any."""
         idle, ttl = self._idle_seconds(data), self._ttl_seconds
-        has_changed = idle != self._idle_seconds(self._format.loads(self._base))
+        has_changed = lifetime_entries(data) != self._lifetime and idle != self._idle_seconds(self._lifetime)
         # A read leaves nearly the whole idle timeout, unless the deadline is closer or a setting has changed.
         is_outdated = renews_cookie and ttl is not None and abs(idle - ttl) > min(SLIDE_SECONDS + 1, idle / 2)
         may_end_early = ttl is None or ttl < idle

@@ -9,6 +9,7 @@ from typing import Any
 
 import redis
 
+from .baseline import Baseline
 from .data import BOOKKEEPING_KEYS, Data
 from .errors import SessionBusyError, SessionConflictError, SessionLimitError, error_code
 from .lock import SessionLock
@@ -65,6 +66,7 @@ class SessionWriter(SessionReader):
         self.id, self._version, self.user, self._ttl_seconds = session_id, 1, user, None
         self.is_detached, self._was_superseded, self._is_loaded = False, False, True
         self._is_provisional, self._has_former_data, self._starts_over = True, False, False
+        self._base = Baseline(self._format)
         self._note_stored(data, encoded)
 
     def _update(self, data: Data, encoded: bytes, renews_cookie: bool) -> Operation[bool]:
@@ -86,7 +88,7 @@ class SessionWriter(SessionReader):
                     raise
             if not (yield from self._rebase(data)):
                 return False
-            encoded = self._format.dumps(data)
+            encoded = self._base.encode(data)
         else:
             raise SessionConflictError(_CONFLICT)
         self._note_stored(data, encoded)
@@ -94,14 +96,14 @@ class SessionWriter(SessionReader):
 
     def _reload(self, data: Data) -> Operation[None]:
         """Discards the changes of a job's or a socket's session, whose later saves would otherwise all conflict."""
-        if (reply := (yield from self._peek())) and (stored := self._format.decode(fields(reply)[0])) is not None:
+        if (reply := (yield from self._peek())) and (stored := Baseline.read(self._format, fields(reply)[0])):
             dict.clear(data)
-            dict.update(data, stored)
-            self._note_read(fields(reply), stored)
+            dict.update(data, stored[0])
+            self._note_read(fields(reply), *stored)
 
     def _fail_if_lost(self, data: Data) -> Operation[None]:
         """Raises if another request's rotation has beaten this one's, whose changes can then not be stored."""
-        if self._lost_id and self._is_checked and (encoded := self._format.dumps(data)) != self._base:
+        if self._lost_id and self._is_checked and (encoded := self._base.encode(data)) != self._base.encoded:
             try:
                 yield from self._set(self._lost_id, encoded, "DRYRUN")
             except redis.ResponseError as error:
@@ -117,17 +119,21 @@ class SessionWriter(SessionReader):
         return not self.is_incidental and (self.options.lock is not False or bool(self.policy.locks))
 
     def _exempt_keys(self) -> list[str]:
+        return sorted(map(str, {*BOOKKEEPING_KEYS, *self.options.last_write_wins, *self._find_shared_keys()}))
+
+    def _find_shared_keys(self) -> set[str]:
         """A request does not conflict with its own sub-requests and other stores."""
-        keys = {*BOOKKEEPING_KEYS, *self.options.last_write_wins, *self._shared_keys}
-        for writer, base, data in self._holder.saves if self._holder else ():
+        keys, holder = set(self._shared_keys), self._holder
+        for writer, base, data in holder.saves if holder else ():
             if writer != id(self) and (before := self._format.decode(base)) is not None:
                 keys.update(self._format.changed_keys(self._format.decode(data) or {}, before))
-        return sorted(map(str, keys))
+        return keys
 
     def _write(self, encoded: bytes) -> Operation[None]:
         holder, policy, arguments = self._holder, self.policy, ["NONCE", secrets.token_hex(16)]
         # Code without a request of its own may be running under the lock that it would wait for.
-        if self._is_checked and (holder or policy.route):
+        # A login has replaced the id that the lock's holder could save to.
+        if self._is_checked and (holder or policy.route) and not self.next_id:
             arguments += ["WAIT", str(min(policy.wait, policy.patience))]
         ends = holder is self.lock and self.is_last_save and self._is_checked
         if holder and holder.token and self._is_checked:
@@ -136,14 +142,14 @@ class SessionWriter(SessionReader):
         if holder and ends:
             holder.forget()
         elif holder:
-            holder.saves.append((id(self), self._base, encoded))
+            holder.saves.append((id(self), self._base.encoded, encoded))
 
     def _set(self, session_id: str | None, encoded: bytes, *arguments: Any) -> Operation[None]:
         check = ["CHECK", "LASTWINS", json.dumps(self._exempt_keys())] if self._is_checked else []
         route = ["ROUTE", self.policy.route] if self.policy.route and self.policy.locks is None else []
         label = ["LABEL", self.policy.label] if self.policy.route else []
         try:
-            yield from send("SESSION.SET", session_id, encoded, "VERSION", self._version, "MERGE", self._base,
+            yield from send("SESSION.SET", session_id, encoded, "VERSION", self._version, "MERGE", self._base.encoded,
                             *check, *route, *label, *arguments)
         except redis.ResponseError as error:
             raise self._explained(error) if error_code(error) == "LOCKBUSY" else error from None
@@ -157,7 +163,7 @@ class SessionWriter(SessionReader):
         if not self._is_checked or (self._holder and (yield from self._holder.extend())):
             return
         try:
-            yield from self._set(self.id, self._format.dumps(data), "DRYRUN")
+            yield from self._set(self.id, self._base.encode(data), "DRYRUN")
         except redis.ResponseError as error:
             if error_code(error) not in ("CONFLICT", *UNKNOWN_CODES):
                 raise
@@ -173,19 +179,20 @@ class SessionWriter(SessionReader):
         if not reply:
             return self._detach()
         found = fields(reply)
-        if (stored := self._format.decode(found[0])) is None:
+        if (latest := Baseline.read(self._format, found[0])) is None:
             raise SessionConflictError("The session was not saved because another client has stored unreadable data.")
-        base = self._format.loads(self._base)
+        base, stored = self._format.loads(self._base.encoded), latest[0]
         yield from self._check(data, base, stored)
         self._format.rebase(data, base, stored)
-        self._note_read(found, stored)
+        self._note_read(found, *latest)
         return True
 
     def _regenerate(self, new_id: str, data: Data, user: str, arguments: list[Any]) -> Operation[bool]:
         """Changes the id, the data and the user in one step. Returns False if the session is gone."""
         for _ in range(MERGES_MAX):
-            encoded = self._format.dumps(data)
-            change = ("VERSION", self._version, "DATA", encoded, "USER", user)
+            encoded = self._base.encode(data)
+            is_changed = encoded != self._base.encoded
+            change = ("VERSION", self._version, *("DATA", encoded) * is_changed, "USER", user)
             try:
                 if not (yield from self._change_id(new_id, *change, *arguments)):
                     return False
@@ -193,7 +200,7 @@ class SessionWriter(SessionReader):
                 if error_code(error) != "CONFLICT":
                     raise
             else:
-                self._version, self.user = self._version + 1, user
+                self._version, self.user = self._version + is_changed, user
                 self._note_stored(data, encoded)
                 return True
             # No other request knows a new id, so a stream of writes cannot starve the next attempt.

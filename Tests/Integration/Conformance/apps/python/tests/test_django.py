@@ -208,6 +208,50 @@ class LoginTests(unittest.TestCase):
         self.assertNotEqual(browser.session_id, first)
         self.assertEqual(len(holdfast_django.devices(user)), 1)
 
+    def test_a_login_changes_the_id_once(self):
+        relay, user = support.Relay(self), new_user()
+
+        def log_in(browser):
+            browser.text(lambda request: auth.login(request, user))
+            return relay.take()
+        with override_settings(HOLDFAST_URL=relay.path):
+            browser = Browser(support.create('{"cart":1}'))
+            self.assertEqual([log_in(Browser()), log_in(browser), log_in(browser)],
+                             [["CREATE", "SET"], *[["GET", "REGENERATE", "SET"]] * 2])
+            self.assertFalse(any(b"REGENERATE" in each and b"cart" in each for each in relay.requests))
+            if django.VERSION >= (5, 1):
+                client = AsyncClient()
+                client.cookies["sessionid"] = support.create('{"cart":1}')
+                django_site.actions.append(lambda request: auth.alogin(request, user))
+                asyncio.run(client.get("/async"))
+                self.assertEqual(relay.take(), ["GET", "REGENERATE", "SET"])
+
+    def test_a_lifetime_that_is_set_around_a_login_applies(self):
+        user = new_user()
+        for before, after, days in ((None, 90, 90), (90, None, 90), (90, 0, 14), (2, 3, 3)):
+            def log_in(request, before=before, after=after):
+                if before is not None:
+                    request.session.set_expiry(before * 86_400)
+                auth.login(request, user)
+                if after is not None:
+                    request.session.set_expiry(after * 86_400 or None)
+            for browser in (Browser(), Browser(support.create("{}")), logged_in(user)):
+                browser.text(log_in)
+                self.assertEqual(round(support.call("SESSION.GET", browser.session_id)[3] / 86_400_000), days)
+
+    @override_settings(HOLDFAST_SESSION_LOCK_WAIT=0)
+    def test_a_login_does_not_wait_for_another_requests_lock(self):
+        browser, user = Browser(key := support.create('{"a":1}')), new_user()
+        browser.text(lambda request: (
+            request.session["a"], support.call("SESSION.LOCK", key, "TTL", 60_000), auth.login(request, user)))
+        self.assertEqual(support.call("SESSION.GET", browser.session_id)[2].decode(), str(user.pk))
+
+    def test_a_rotation_does_not_revive_a_revoked_login(self):
+        user = new_user()
+        Browser().text(lambda request: (
+            auth.login(request, user), holdfast_django.logout_everywhere(user), request.session.cycle_key()))
+        self.assertEqual(holdfast_django.devices(user), [])
+
     def test_a_login_keeps_a_concurrent_write(self):
         for url in support.BACKENDS:
             with self.subTest(url), override_settings(HOLDFAST_URL=url):
@@ -321,10 +365,10 @@ class FailedLoginTests(unittest.TestCase):
 
     def test_the_login_and_later_changes_are_one_write(self):
         relay, user = support.Relay(self), new_user()
-        relay.reject = "SESSION.SET"
         with override_settings(HOLDFAST_URL=relay.path):
             browser = Browser()
             browser.text(lambda request: (auth.login(request, user), store(request, awaits_code=True)))
+            self.assertEqual([b"awaits_code" in each for each in relay.requests if b"_auth_user_id" in each], [True])
             self.assertEqual(browser.text(lambda request: (request.user.pk, request.session["awaits_code"])),
                              f"({user.pk}, True)")
 
@@ -468,11 +512,11 @@ class SaveTests(unittest.TestCase):
 
     def test_an_error_response_carries_the_new_id(self):
         relay, user = support.Relay(self), new_user()
-        relay.reject = "SESSION.SET"
         failures = [(500, lambda _: 1 / 0), (500, lambda request: store(request, a=object())),
                     (503, lambda request: store(request, a=1))]
         with override_settings(HOLDFAST_URL=relay.path):
             browser = logged_in(user)
+            relay.reject = "SESSION.SET"
             for status, fail in failures:
                 response = browser.visit(lambda request, fail=fail: (request.session.cycle_key(), fail(request)))
                 self.assertEqual(response.status_code, status)

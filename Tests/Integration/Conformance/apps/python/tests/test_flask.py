@@ -241,6 +241,13 @@ class FlaskLoginTests(unittest.TestCase):
             site.text(lambda user=user: flask_login.login_user(user))
             self.assertEqual((support.call("SESSION.GET", planted), len(site.holdfast.devices(user.id))), (None, 1))
 
+    def test_a_login_changes_the_id_once(self):
+        relay = support.Relay(self)
+        site = self.site(HOLDFAST_URL=relay.path)
+        site.cookies["session"] = support.create('{"cart":1}')
+        site.text(lambda: flask_login.login_user(self.user, remember=True))
+        self.assertEqual((relay.take(), self.is_logged_in(site)), (["GET", "REGENERATE", "SET"], True))
+
     def test_a_failed_login_sets_no_remember_me_cookie(self):
         for fail in (lambda: 1 / 0, lambda: session.update(awaits_code=object())):
             site = self.site()
