@@ -9,7 +9,8 @@ declare(strict_types=1);
 spl_autoload_register(static function (string $class): void {
     if (str_starts_with($class, 'Holdfast\\')) {
         $file = __DIR__ . '/src/' . strtr(substr($class, strlen('Holdfast\\')), '\\', '/') . '.php';
-        if (is_file($file)) {
+        // realpath() is cached across requests, which saves a system call per class. It does not look into a phar.
+        if (realpath($file) || is_file($file)) {
             require $file;
         }
     }
