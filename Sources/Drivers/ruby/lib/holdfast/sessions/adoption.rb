@@ -22,7 +22,7 @@ module Holdfast
       def initialize(client, id, data, user = nil)
         @client = client
         @id = id
-        @data = KeyTypes.encode(data, client.settings).compact.except(*Payload::OWN_KEYS)
+        @data = Contents.new(data, client.settings).members.compact.except(*Payload::OWN_KEYS)
         @user, *@other_users = [*user, *client.settings.users_in(@data)].uniq
       end
 

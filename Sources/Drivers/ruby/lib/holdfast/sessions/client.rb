@@ -173,8 +173,11 @@ module Holdfast
 
       # Turns `ip: '::1', login: true, user: nil` into `IP ::1 LOGIN`.
       def call(*command, is_logged: true, **options)
-        words = options.compact.flat_map { |name, value| value == true ? [name.upcase] : [name.upcase, *value] }
-        ask(*command, *words)
+        options.each do |name, value|
+          command << name.name.upcase unless value.nil?
+          command.push(*value) unless value == true
+        end
+        ask(*command)
       rescue Redis::BaseError, *Connection::NETWORK_ERRORS, *tls_errors => e
         error = translate(e)
         if is_logged && !EXPECTED_CODES.include?(error.code)

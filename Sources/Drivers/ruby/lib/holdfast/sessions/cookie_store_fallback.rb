@@ -21,7 +21,7 @@ module Holdfast
         settings = request.get_header(Visit::KEY).settings
         # The request's own jar would send the old cookie again if it has a rotated secret.
         jar = ActionDispatch::Cookies::CookieJar.build(request, @key => cookie).signed_or_encrypted
-        original, data = Adoption.converting(settings) { with_json(jar[@key]) }
+        original, data = Adoption.converting(settings) { with_json(jar[@key], settings) }
         former_id = data&.delete('session_id') or return
         # Hosts with an earlier release must arrive at the same id, and they treat 0 as a user.
         users = settings.users_in(data, guests: []).sort
@@ -34,7 +34,7 @@ module Holdfast
 
       private
 
-      def with_json(data) = ([data, Payload.convert(data)] if data.is_a?(Hash))
+      def with_json(data, settings) = ([data, Contents.new(data, settings).data] if data.is_a?(Hash))
 
       # Rails encrypts the cookie again for every response. All of those copies must lead to one session, or an earlier
       # copy would undo a logout. The logins are included, with Devise's password salt, so that a copy from before a

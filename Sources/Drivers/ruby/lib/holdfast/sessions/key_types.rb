@@ -12,35 +12,40 @@ module Holdfast
     # The checksum makes both members change together, so that a merge takes them from the same request.
     module KeyTypes
       PREFIX = 'holdfast.keys.'
+      SYMBOL = 's'.ord
+      INTEGER = 'i'.ord
+      STRING = '-'.ord
 
       class << self
         def companion?(name) = name.start_with?(PREFIX)
 
-        # Returns the app's data as it is stored.
-        def encode(data, settings)
-          stored = Payload.convert(data).reject { |name, _| companion?(name) }
-          return stored unless settings[:indifferent_keys].nil?
+        def companions_in(stored) = stored.keys.select { |name| name.start_with?(PREFIX) }
 
-          originals = data.transform_keys { |key| Payload.text(key.to_s) }
-          companions = stored.filter_map do |name, value|
-            letters = letters_for(originals[name], value)
-            [PREFIX + name, checksum(value) + letters] if letters.match?(/[si]/)
-          end
-          stored.merge(companions.to_h)
+        # Returns the companion member for a stored value. `letters` are those that JSONForm has collected.
+        def companion(name, value, letters)
+          { PREFIX + name => checksum(value) + letters.map { _1 || STRING }.pack('U*') }
         end
 
-        # Returns stored data as the app sees it, without the gem's own keys.
-        def decode(stored, settings)
-          visible = stored.except(*Payload::OWN_KEYS).reject { |name, _| companion?(name) }
-          return visible if settings[:indifferent_keys] == false
+        def letter_for(key)
+          case key
+          when Symbol then SYMBOL
+          when Integer then INTEGER
+          end
+        end
 
-          types = settings[:indifferent_keys] ? {} : stored
-          visible.to_h { |name, value| [name, restore(value, stored_letters(types, name).to_s.chars)] }
+        # Returns a copy of stored data as the app sees it, without the gem's own keys.
+        def decode(stored, settings)
+          choice = settings[:indifferent_keys]
+          companions = companions_in(stored)
+          stored.except(*Payload::OWN_KEYS, *companions).to_h do |name, value|
+            letters = stored_letters(stored, name) if choice.nil? && companions.any?
+            [name, letters ? restore(value, letters.bytes) : copy(value, choice != false)]
+          end
         end
 
         # Drops the companions whose values have changed without them, as they do under an earlier release.
         def prune(stored)
-          stored.reject { |name, _| companion?(name) && !stored_letters(stored, name.delete_prefix(PREFIX)) }
+          stored.except(*companions_in(stored).reject { |name| stored_letters(stored, name.delete_prefix(PREFIX)) })
         end
 
         private
@@ -52,34 +57,24 @@ module Holdfast
           companion.dup.delete_prefix!(checksum(stored[name])) if companion.is_a?(String)
         end
 
-        # Follows the stored form, because `as_json` may have given it another shape than the original.
-        def letters_for(original, stored)
-          case stored
+        def copy(value, is_indifferent)
+          case value
+          when String then value.dup
           when Hash
-            keys = original.is_a?(Hash) ? original.keys.to_h { |key| [Payload.text(key.to_s), key] } : {}
-            stored.map do |name, value|
-              letter_for(keys[name]) + letters_for((original[keys[name]] if keys.key?(name)), value)
-            end.join
-          when Array
-            elements = original.is_a?(Array) || original.is_a?(Set) ? original.to_a : []
-            stored.zip(elements).map { |value, element| letters_for(element, value) }.join
-          else ''
-          end
-        end
-
-        def letter_for(key)
-          case key
-          when Symbol then 's'
-          when Integer then 'i'
-          else '-'
+            hash = value.transform_values { |element| copy(element, is_indifferent) }
+            is_indifferent ? hash.extend(IndifferentKeys) : hash
+          when Array then value.map { |element| copy(element, is_indifferent) }
+          else value
           end
         end
 
         def restore(value, letters)
           case value
+          when String then value.dup
           when Hash
-            value.to_h { |name, element| [key_for(name, letters.shift), restore(element, letters)] }
-                 .extend(IndifferentKeys)
+            hash = {}
+            value.each_pair { |name, element| hash[key_for(name, letters.shift)] = restore(element, letters) }
+            hash.extend(IndifferentKeys)
           when Array then value.map { |element| restore(element, letters) }
           else value
           end
@@ -87,8 +82,8 @@ module Holdfast
 
         def key_for(name, letter)
           case letter
-          when 's' then name.to_sym
-          when 'i' then name.to_i
+          when SYMBOL then name.to_sym
+          when INTEGER then name.to_i
           else name
           end
         end

@@ -7,12 +7,13 @@ module Holdfast
     class Loader
       READS_MAX = 3
 
-      # `attributes` are the options for an adopted session, and `lock` is a LockPolicy. The block generates an id.
-      def initialize(client, request, attributes, lock:, &new_id)
+      # `attributes` returns the options for an adopted session, and `lock` is a LockPolicy. The block generates an id.
+      def initialize(client, request, attributes, ip:, lock:, &new_id)
         @client = client
         @settings = client.settings
         @request = request
         @attributes = attributes
+        @ip = ip
         @lock = lock
         @new_id = new_id
       end
@@ -22,11 +23,11 @@ module Holdfast
 
       private
 
-      def ip = @attributes[:ip]
+      attr_reader :ip
 
       def id?(text) = Record::ID_FORMAT.match?(text.to_s.b)
 
-      def new_record = Record.new(@client, @new_id.call)
+      def new_record = Record.new(@client, &@new_id)
 
       # Returns nil if the id is unknown.
       def read(id, reads_left = READS_MAX - 1)
@@ -56,7 +57,7 @@ module Holdfast
       def migrate(cookie)
         return unless @settings.migration && id?(cookie)
 
-        Migration.new(@client).import(cookie, **@attributes)
+        Migration.new(@client).import(cookie, **@attributes.call)
         # Also without an import, because a concurrent request may have been faster.
         read(cookie)
       end
@@ -65,7 +66,7 @@ module Holdfast
         hook = @settings.fallback
         return unless hook && cookie.valid_encoding? && !cookie.empty?
 
-        read(Fallback.new(@client, hook).adopt(cookie, @request, **@attributes))
+        read(Fallback.new(@client, hook).adopt(cookie, @request, **@attributes.call))
       end
     end
   end

@@ -3,26 +3,22 @@
 
 module Holdfast
   module Sessions
-    # A held lock or turn. A thread renews a lock, so that it lasts as long as its request but expires soon after a
-    # crash.
+    # A held lock or turn. A lock is renewed, so that it lasts as long as its request but expires soon after a crash.
     class Lock
       # Bounds the lock of a request that hangs to an hour.
-      RENEWALS_MAX = 720
+      RENEWALS_MAX = 3600 / Renewals::INTERVAL_SECONDS
 
       attr_reader :token
       # The lock moves with a regenerated session.
       attr_writer :id
-
-      def self.renewal_seconds = 5
 
       def initialize(client, id, token, is_exclusive: true)
         @client = client
         @id = id
         @token = token
         @is_exclusive = is_exclusive
-        @mutex = Mutex.new
-        @released = ConditionVariable.new
-        Thread.new { renew } if is_exclusive
+        @tick_count = 0
+        Renewals.add(self) if is_exclusive
       end
 
       def exclusive? = @is_exclusive
@@ -39,28 +35,22 @@ module Holdfast
         @client.unlock(@id, token)
       end
 
+      # Returns false after the last renewal. The timer's first call renews nothing, because the lock may be brand new.
+      def renew
+        @tick_count += 1
+        # With a thread for each, a renewal that waits for one shard's failover delays no other.
+        @renewal = Thread.new { @client.extend_lock(@id, token) } unless @tick_count == 1 || @renewal&.alive?
+        @tick_count <= RENEWALS_MAX
+      rescue ThreadError
+        # The process is out of threads, and the next attempt precedes the lock's expiry.
+        true
+      end
+
       private
 
       def stop
-        @mutex.synchronize do
-          @is_released = true
-          @released.signal
-        end
-      end
-
-      def renew
-        RENEWALS_MAX.times do
-          break unless held_after_pause?
-
-          @client.extend_lock(@id, token)
-        end
-      end
-
-      def held_after_pause?
-        @mutex.synchronize do
-          @released.wait(@mutex, Lock.renewal_seconds) unless @is_released
-          !@is_released
-        end
+        @is_released = true
+        Renewals.delete(self) if exclusive?
       end
     end
   end

@@ -26,7 +26,7 @@ module Holdfast
         stored, data = find(id)
         return false unless data
 
-        changed = KeyTypes.encode(new_data.to_hash, @client.settings).compact.merge(data.slice(*Payload::OWN_KEYS))
+        changed = Contents.new(new_data.to_hash, @client.settings).members.compact.merge(data.slice(*Payload::OWN_KEYS))
         before, after = [data, changed].map { |version| users(version, stored) }
         @client.destroy(id) if (before - after).any?
         return false unless before.sort == after.sort

@@ -8,21 +8,32 @@ module Holdfast
       ID_FORMAT = /\A[!-~]{16,256}\z/
       SLIDE_SECONDS = 60
 
-      # `user` is the one that Holdfast has recorded, and `text` the JSON from which `data` was parsed.
-      attr_reader :id, :user, :text, :data
+      # The one that Holdfast has recorded.
+      attr_reader :user
       # The milliseconds that the read left the session, or nil once its lifetimes have been set.
       attr_accessor :ttl
 
       # The state is :new, :stored, :gone (revoked since the read) or :superseded (regenerated before the read).
-      def initialize(client, id)
+      # The block generates an id, if the record needs one.
+      def initialize(client, &new_id)
         @client = client
-        @id = id
+        @new_id = new_id
         @state = :new
         remember('{}')
       end
 
       # The lock stays with the original.
       def initialize_copy(_original) = (@lock = nil)
+
+      def id = @id ||= @new_id.call
+
+      # The app gets only copies of this.
+      def data = @data ||= Payload.read(@text)
+
+      # The base of a merge. It is not the stored text, because the daemon compares it with this driver's JSON.
+      def text = @text ||= JSON.generate(KeyTypes.prune(data))
+
+      def unchanged?(new_text) = new_text == @read_text || new_text == text
 
       def users = [*user, *@client.settings.users_in(data), *LinkedLogins.ids_in(data, @client.settings).keys]
 
@@ -52,7 +63,7 @@ module Holdfast
       def written? = @is_written == true
 
       # Whether the record still has the id that the request's cookie led to.
-      def original_id? = id == @original_id
+      def original_id? = !@original_id.nil? && id == @original_id
 
       # Whether another request has changed or ended the session since the read.
       def outdated?(ip:)
@@ -83,11 +94,11 @@ module Holdfast
 
       # Releases the lock if it succeeds. The version stays, because Holdfast may have merged changes that this request
       # has not seen.
-      def write(text)
-        return @state = :gone unless set(text, version: @version, merge: @text, **check(text))
+      def write(new_text, companions)
+        return @state = :gone unless set(new_text, version: @version, merge: text, **check(companions))
 
-        outer_records.each { |other| other.exempt(Payload.changed_keys(text, @text)) }
-        saved(text, @version)
+        outer_records.each { |other| other.exempt(Payload.changed_keys(new_text, text)) }
+        saved(new_text, @version)
         unlock unless @keeps_lock
       rescue SessionBusyError => e
         @state = :gone if e.message.include?(' a new ID')
@@ -97,9 +108,10 @@ module Holdfast
       # Changes the id and the data in one step. The record is gone afterward if the session was revoked.
       def regenerate(new_id, text, **options)
         version = @version
-        data = text
+        merged = text
+        is_unchanged = unchanged?(text)
         HoldfastSession::MERGES_MAX.times do
-          changes = text == @text ? {} : { version:, data: }
+          changes = is_unchanged ? {} : { version:, data: merged }
           result = @client.regenerate(id, id: new_id, token: @lock&.token, **changes, **options)
           return moved(new_id, text, options[:user], changes[:version] == @version) if result == :moved
 
@@ -108,7 +120,7 @@ module Holdfast
 
           try_out(text) unless locked?
           version = stored.version
-          data = Payload.merge(text, @text, stored.data)
+          merged = Payload.merge(text, self.text, stored.data)
         end
         raise Error, 'CONFLICT too many requests are writing this session'
       end
@@ -136,18 +148,18 @@ module Holdfast
       private
 
       # A companion changes with its value, so checking the value is enough.
-      def check(text) = @policy&.check((JSON.parse(text).keys | data.keys).select { KeyTypes.companion?(_1) }) || {}
+      def check(companions) = @policy&.check(companions | KeyTypes.companions_in(data)) || {}
 
       # Raises if writing the text would lose another request's change, or if another request has replaced the id.
       def try_out(text)
-        options = check(text)
-        options.empty? || @client.set(id, text, version: @version, merge: @text, **options, dryrun: true)
+        options = check(KeyTypes.companions_in(Payload.read(text)))
+        options.empty? || @client.set(id, text, version: @version, merge: self.text, **options, dryrun: true)
       end
 
       # A login stores its changes in a new session, but those of a rotation are lost.
       def not_moved(text, user)
         @state = :gone
-        try_out(text) unless user || text == @text
+        try_out(text) unless user || unchanged?(text)
       end
 
       # A request that was forwarded with the same env has finished, but its record still serves the outer request.
@@ -171,7 +183,9 @@ module Holdfast
         @user = stored.user
         @ttl = stored.ttl
         @state = :stored
-        remember(JSON.generate(KeyTypes.prune(data.compact)))
+        @data = data.compact
+        @read_text = stored.data
+        @text = nil
       end
 
       # After a merge the version stays outdated, so that a later write is merged too.
@@ -191,7 +205,7 @@ module Holdfast
 
       def remember(text)
         @text = text
-        @data = JSON.parse(text)
+        @data = @read_text = nil
       end
     end
   end

@@ -166,7 +166,7 @@ module Holdfast
       def users_in(data, guests: self[:guest_ids])
         users = without_guest(self[:user_from] ? self[:user_from].call(data) : user_under_key(data), guests)
         users += WardenSupport.users_in(data) unless self[:user_from]
-        users.select(&:itself).map(&:to_s).reject(&:empty?).uniq
+        users.filter_map { |user| user.to_s if user && !user.to_s.empty? }.uniq
       end
 
       def user_in(data) = users_in(data).first

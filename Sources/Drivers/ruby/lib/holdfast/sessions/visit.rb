@@ -83,12 +83,12 @@ module Holdfast
       # Reads the session once, and returns its data.
       def load(cookie_id)
         @loading.synchronize { noting_errors { read(cookie_id) } unless @record }
-        KeyTypes.decode(JSON.parse(@record.text), settings)
+        KeyTypes.decode(@record.data, settings)
       end
 
       # The users who are logged in, starting with the session's own.
       def users
-        data = current_data
+        data = contents.data
         [@pending_user || @record.user, *users_in(data), helper_user_in(data)].compact.uniq
       end
 
@@ -97,7 +97,7 @@ module Holdfast
 
       def pending_logins = [@pending_user, @is_login, @pending_links]
 
-      def pending_users = [@pending_user, (user_in(current_data) if @is_login), *@pending_links].compact
+      def pending_users = [@pending_user, (user_in(contents.data) if @is_login), *@pending_links].compact
 
       # The ids of the session and of its linked logins.
       def ids
@@ -116,7 +116,7 @@ module Holdfast
 
       # Warden has stored a user under this key. The data alone would not tell a second login from an id rotation.
       def note_login(key)
-        data = current_data
+        data = contents.data
         if user_in(data) == user_in(data.except(key))
           @pending_links |= users_in(data) - users_in(data.except(key))
         else
@@ -127,7 +127,7 @@ module Holdfast
 
       # Logs out now if removing the key ends the last login. Otherwise, the save stores the logout.
       def note_removal(key)
-        data = current_data
+        data = contents.data
         return log_out if user_in(data) && !user_in(data.except(key))
 
         @pending_logouts |= [key] if users_in(data) != users_in(data.except(key))
@@ -135,7 +135,7 @@ module Holdfast
 
       # Logs these Warden users out, and keeps the rest of the session.
       def remove_logins(users)
-        current_data.select { |key, value| users_in({ key => value }).intersect?(users) }.each_key do |key|
+        contents.data.select { |key, value| users_in({ key => value }).intersect?(users) }.each_key do |key|
           note_removal(key)
           session.delete(key)
         end
@@ -149,7 +149,7 @@ module Holdfast
         @has_logged_out ||= !(@record.user || settings.user_in(@record.data)).nil?
         options[lifetime_option] = @default_lifetime if lifetime && lifetime == @record.data[Payload::LIFETIME_KEY]
         @linked.stored([])
-        @record = Record.new(client, @new_id.call)
+        @record = Record.new(client, &@new_id)
         @settled = nil
         @pending_logouts = []
         clear_pending_logins
@@ -234,7 +234,7 @@ module Holdfast
         outer = CurrentRequest.visits.select { |visit| visit.read?(cookie_id) }.map(&:record)
         @lock_policy.share_lock if outer.any?(&:locked?)
         @lock_policy.take_nothing if @has_responded || @is_finished || (outer.any?(&:turn?) && !@lock_policy.locks?)
-        record = Loader.new(client, @request, attributes, lock: @lock_policy, &@new_id).load(cookie_id)
+        record = Loader.new(client, @request, -> { attributes }, ip:, lock: @lock_policy, &@new_id).load(cookie_id)
         record = @nesting.record_to_use(record, cookie_id)
         @linked = LinkedLogins.new(client, record.data[Payload::LOGINS_KEY])
         restore_lifetime(record)
@@ -253,16 +253,15 @@ module Holdfast
         session.to_hash.compact
       end
 
-      def encode(data, linked_users)
+      def contents = Contents.new(current_data, settings)
+
+      def own_members(linked_users)
         ids = @linked.ids.slice(*linked_users)
-        own = { Payload::LIFETIME_KEY => own_lifetime, Payload::LOGINS_KEY => (ids unless ids.empty?) }
-        JSON.generate(KeyTypes.encode(data.merge(own.compact), settings))
+        { Payload::LIFETIME_KEY => own_lifetime, Payload::LOGINS_KEY => (ids unless ids.empty?) }.compact
       end
 
-      # The lambda in user_from always sees the data as it is stored, with string keys.
-      def as_stored(data) = Payload.convert(data)
-
-      def users_in(data) = settings.users_in(as_stored(data))
+      # The lambda in user_from must see the data as it is stored, with string keys.
+      def users_in(data) = settings.users_in(data)
 
       # The session's own user. The others are linked.
       def user_in(data)
@@ -283,7 +282,7 @@ module Holdfast
       def check_limit
         return unless settings.rejects?
 
-        users = [user_logging_in(current_data), *@pending_links].compact - [@record.user, *@linked.ids.keys]
+        users = [user_logging_in(contents.data), *@pending_links].compact - [@record.user, *@linked.ids.keys]
         noting_errors do
           next if users.all? { |user| client.list(user).size < settings[:limit] }
 
@@ -300,11 +299,14 @@ module Holdfast
       end
 
       def commit(defers_data:)
-        user = user_logging_in(current_data)
-        log_out if !user && lost_user?(current_data)
-        data = current_data
-        noting_errors { apply(user, data, defers_data) }
-        @settled = (as_stored(data) if defers_data && stored?)
+        current = contents
+        user = user_logging_in(current.data)
+        if !user && lost_user?(current.data)
+          log_out
+          current = contents
+        end
+        noting_errors { apply(user, current, defers_data) }
+        @settled = (Payload.read(current.text) if defers_data && stored?)
         @pending_logouts = [] unless defers_data
         # Rack sends a renewed id even if the cookie is deferred.
         options[:renew] = options[:defer] = false if options[:renew]
@@ -312,8 +314,8 @@ module Holdfast
         publish_id
       end
 
-      def apply(user, data, defers_data)
-        linked_users = [*users_in(data), *helper_user_in(data)].uniq - [user || @record.user]
+      def apply(user, contents, defers_data)
+        linked_users = [*users_in(contents.data), *helper_user_in(contents.data)].uniq - [user || @record.user]
         # A linked login that takes over the session must not outlive its revocation.
         if user && !@linked.remove(user) && !@is_login && !@pending_user
           @record.revoke
@@ -324,8 +326,8 @@ module Holdfast
         # A login restarts the session's lifetimes, and its links must last as long.
         @linked.expire_after(**lifetimes.renewal) if user && (new_lifetime? || lifetimes.slides?)
         link(linked_users) if user || !@record.gone?
-        text = encode(data, linked_users) unless defers_data
-        user ? store_login(user, text, linked_users) : store(text, data.empty?)
+        text = contents.text(own_members(linked_users)) unless defers_data
+        user ? store_login(user, text, linked_users) : store(text, contents)
         return if defers_data
 
         stored? ? @linked.stored(linked_users) : @linked.not_stored(linked_users)
@@ -361,24 +363,24 @@ module Holdfast
       end
 
       # Without a text, only the id changes.
-      def store(text, is_empty)
+      def store(text, contents)
         if !@record.stored?
-          @record.create(text, **attributes) unless @record.gone? || is_empty || !text
+          @record.create(text, **attributes) unless @record.gone? || contents.data.empty? || !text
         elsif options[:renew] && text && @record.former_guest?
           start_over(Payload.merge(text, @record.text, '{}'))
         elsif options[:renew]
           renew_lifetimes if new_lifetime? || cut_short?
           @record.regenerate(@new_id.call, text || @record.text, ip:)
-        elsif text && text != @record.text
+        elsif text && !@record.unchanged?(text)
           renew_lifetimes if new_lifetime? || cut_short?
-          @record.write(text)
+          @record.write(text, contents.companion_names)
         end
       end
 
       # Stores only the request's own changes, because the former data may hold a login that the store cannot see.
       def start_over(changes)
         (current_data.keys - JSON.parse(changes).keys).each { |key| session.delete(key) }
-        @record = Record.new(client, @new_id.call)
+        @record = Record.new(client, &@new_id)
         changes == '{}' ? @record.revoke : @record.create(changes, **attributes)
       end
 
@@ -400,7 +402,7 @@ module Holdfast
         return if @record.stored? || linked_users.include?(former.user)
 
         @record.unlock
-        @record = Record.new(client, @record.gone? ? @new_id.call : @record.id)
+        @record = Record.new(client) { former.gone? ? @new_id.call : former.id }
         @record.create(text || '{}', **login)
       rescue Error
         @record = former

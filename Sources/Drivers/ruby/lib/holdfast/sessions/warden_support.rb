@@ -10,8 +10,8 @@ module Holdfast
 
       class << self
         def users_in(data)
-          data.filter_map do |key, value|
-            id = id_in(value) if KEY.match?(key)
+          data.keys.grep(KEY).filter_map do |key|
+            id = id_in(data[key])
             name_for(key[KEY, 1], id) if id
           end
         end

@@ -180,9 +180,12 @@ class RackAppTest < Minitest::Test
     replies = Queue.new
     original = client.method(:extend_lock)
     client.stub(:extend_lock, ->(*arguments) { replies << original.call(*arguments) }) do
-      Holdfast::Sessions::Lock.stub(:renewal_seconds, 0.01) do
-        assert_equal 1, browser.visit { |session| session.to_hash && Timeout.timeout(30) { replies.pop } }.value
+      result = browser.visit do |session|
+        session.to_hash
+        Holdfast::Sessions::Renewals.tick
+        Timeout.timeout(30) { replies.pop }
       end
+      assert_equal 1, result.value
     end
   end
 
@@ -315,20 +318,23 @@ class PlainRackTest < Minitest::Test
   end
 
   def test_the_lock_of_a_request_that_hangs_is_renewed_for_an_hour
-    seconds = Holdfast::Sessions::Lock.renewal_seconds
     elapsed = 0
     client = Object.new
-    client.define_singleton_method(:extend_lock) { |*| Thread.exit if (elapsed += seconds) > 4000 }
-    Holdfast::Sessions::Lock.stub(:renewal_seconds, 0) do
-      others = Thread.list
-      Holdfast::Sessions::Lock.new(client, unique, unique)
-      (Thread.list - others).each { _1.join(30) }
-    end
+    client.define_singleton_method(:extend_lock) { |*| elapsed += Holdfast::Sessions::Renewals::INTERVAL_SECONDS }
+    lock = Holdfast::Sessions::Renewals.stub(:add, nil) { Holdfast::Sessions::Lock.new(client, unique, unique) }
+    Thread.stub(:new, ->(&work) { work.call && nil }) { 800.times { break unless lock.renew } }
     assert_equal 3600, elapsed
   end
 
+  def test_a_short_request_starts_no_thread_and_leaves_no_lock_to_renew
+    browser = logged_in(unique, lock: true).tap(&:data)
+    others = Thread.list
+    assert_empty(browser.visit { |session| session.to_hash && (Thread.list - others) }.value)
+    Thread.stub(:new, -> { flunk 'a released lock was renewed' }) { 2.times { Holdfast::Sessions::Renewals.tick } }
+  end
+
   def test_structs_sets_and_times_need_no_active_support
-    script = 'print Holdfast::Sessions::Payload.generate([Struct.new(:id).new(Set[1]), Time.utc(2020)])'
+    script = 'print JSON.generate(Holdfast::Sessions::JSONForm.of([Struct.new(:id).new(Set[1]), Time.utc(2020)]))'
     assert_equal '[{"id":[1]},"2020-01-01T00:00:00.000Z"]',
                  Open3.capture2(RbConfig.ruby, '-e', "require 'holdfast/sessions'; #{script}").first
   end

@@ -100,8 +100,8 @@ class RackValuesTest < Minitest::Test
   # json 3 refuses what these three tests store.
   def test_the_later_of_two_spellings_of_a_key_is_stored
     assert_equal({ 'theme' => 'dark' }, storing({ prefs: { theme: 'light', 'theme' => 'dark' } }).data['prefs'])
-    script = "require 'holdfast/sessions'; print Holdfast::Sessions::Payload.generate({ a: { b: 1, 'b' => 2 } })"
-    assert_equal '{"a":{"b":2}}', Open3.capture2(RbConfig.ruby, '-e', script).first
+    script = "print Holdfast::Sessions::Contents.new({ a: { b: 1, 'b' => 2 } }, {}).text"
+    assert_equal '{"a":{"b":2}}', Open3.capture2(RbConfig.ruby, '-rholdfast/sessions', '-e', script).first
   end
 
   def test_text_is_stored_whatever_its_encoding
@@ -138,7 +138,7 @@ class PlainValuesTest < Minitest::Test
     output, = Open3.capture2(RbConfig.ruby, '-rholdfast/sessions', '-e', <<~RUBY)
       custom = Class.new { def to_json(*) = '1' }.new
       [Object.new, Float::NAN, [custom, Date.new(2020), 1r, :a]].each do |value|
-        puts Holdfast::Sessions::Payload.generate({ 'cart' => value })
+        puts Holdfast::Sessions::Contents.new({ 'cart' => value }, {}).text
       rescue JSON::GeneratorError => e
         puts e.message[/key "cart"/]
       end

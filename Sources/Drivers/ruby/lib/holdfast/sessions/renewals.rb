@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+# frozen_string_literal: true
+
+require 'set'
+
+module Holdfast
+  module Sessions
+    # The process's timer that renews the held locks, so that a short request starts no thread.
+    module Renewals
+      INTERVAL_SECONDS = 5
+
+      @mutex = Mutex.new
+      @locks = Set.new
+
+      class << self
+        def add(lock)
+          @mutex.synchronize do
+            unless @timer&.alive?
+              # After a fork, the locks are the parent's.
+              @locks.clear
+              @timer = Thread.new { loop { sleep(INTERVAL_SECONDS) && tick } }
+            end
+            @locks << lock
+          end
+        end
+
+        def delete(lock) = @mutex.synchronize { @locks.delete(lock) }
+
+        def tick = @mutex.synchronize { @locks.select!(&:renew) }
+      end
+    end
+  end
+end
