@@ -32,7 +32,7 @@ enum ScriptReplies {
       RegenerationScript.read, RegenerationScript.copy, RegenerationScript.commit,
       UserScript.epoch, UserScript.addToIndex, UserScript.claim, UserScript.drop, UserScript.page,
       UserScript.find, RevocationScript.purge, RevocationScript.attached, RevocationScript.count,
-      IndexScript.reserve, IndexScript.rename, StatisticsScript.prolong,
+      IndexScript.reserve, IndexScript.rename,
       UserScript.logoutAll, UserScript.logoutEverybody, UserScript.logoutAgain, UserScript.attach,
       UserScript.describe, KeyScript.lifetime, KeyScript.erase, KeyScript.fetch, KeyScript.fixTTL,
       StatisticsScript.login, StatisticsScript.active, StatisticsScript.activate,

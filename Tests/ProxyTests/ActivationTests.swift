@@ -66,14 +66,14 @@ import Testing
     rig.expectNothingHeld()
   }
 
-  /// The former master has answered both calls, but the session's reply was held for a replica.
+  /// The former master has created the session, but the reply was held for a replica.
   @Test func retriedCreationIsCountedOnNewMaster() {
     let (old, next) = (Self.master(), Self.master())
     let rig = Rig.serving(old) { $0.durability = .replicated(.all, timeoutMilliseconds: 5000) }
     let visitors = Self.visit(rig, count: 1)
     old.isHoldingWaits = true
     rig.pump()
-    #expect(Self.counted(at: old) == [1, 1] && visitors[0].replies() == [])
+    #expect(Self.counted(at: old) == [1] && visitors[0].replies() == [])
     rig.serve(next)
     rig.advance(500)
     #expect(visitors[0].replies().first?.hasPrefix("[") == true)
@@ -90,7 +90,14 @@ import Testing
       refusals -= 1
       return .bytes(Array("-NOSCRIPT No matching script\r\n".utf8), isLast: false)
     }
-    rig.endIteration()
+    for _ in 0..<10 where refusals > 0 {
+      rig.endIteration()
+      for (id, connection) in rig.sortedConnections {
+        connection.run()
+        if refusals > 0, !connection.outbox.isEmpty { rig.deliver(id, connection) }
+      }
+    }
+    #expect(refusals == 0)
     rig.push(rig.connect(), "SESSION.CREATE later")
     rig.advance(500)
     #expect(visitors.allSatisfy { $0.replies().first?.hasPrefix("[") == true })

@@ -25,20 +25,21 @@ import Testing
 
   /// The first one is asked for at 0, when Redis' clock is near 5000.
   @Test(arguments: [
-    (100, 199, "", "visit"), (100, 200, "", nil), (101, 150, "", "create"),
+    (100, 199, "", "visit"), (100, 200, "", "create"), (101, 150, "", "create"),
     (100, 150, " IDLE 3600 ABSOLUTE 3600", "visit"), (100, 150, " ABSOLUTE 3599", "create"),
     (100, 150, " IDLE 9000 ABSOLUTE 8000", "create"), (100, 150, " USER u", "epoch"),
   ])
   func usesCachedClockAndEpochWhileFresh(
-    answered: Int64, next: Int64, options: String, script: String?
+    answered: Int64, next: Int64, options: String, script: String
   ) throws {
     var hints = SessionHints()
     var first = try Self.operation("SESSION.CREATE a")
     _ = first.start(nowMilliseconds: 0, hints: hints)
-    let epochs = RESPValue.array([.text("epoch")])
-    #expect(try Self.call(first.received(epochs, nowMilliseconds: 0)).script?.name == "create")
-    let times = [5000, 9000, 5000].map { RESPValue.integer($0) }
-    _ = first.received(.array([.text("OK")] + times), nowMilliseconds: answered)
+    Array("*1\r\n$5\r\nepoch\r\n".utf8).withUnsafeBytes { first.receivedLead($0) }
+    let created = RESPValue.array([.text("OK")] + [5000, 9000, 5000].map { .integer($0) })
+    // The epoch was not cached, so the session is written again.
+    #expect(try Self.call(first.received(created, nowMilliseconds: 0)).script?.name == "create")
+    _ = first.received(created, nowMilliseconds: answered)
     hints.learn(try #require(first.learned))
 
     var second = try Self.operation("SESSION.CREATE a" + options)
@@ -68,7 +69,7 @@ import Testing
     try await withSessions(replaying: replaying) { rig, runner in
       if isAfterLogout { try runner.run("LOGOUTALL", "*") }
       let first = try runner.create("a", "META", "{}")
-      #expect(runner.scripts == ["create", "activate"])
+      #expect(runner.scripts == (isAfterLogout ? ["create", "create"] : ["create"]))
       var second = first
       var count: Int64 = 1
       try runner.eventually("Redis' clock is known") {

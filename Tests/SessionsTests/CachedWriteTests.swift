@@ -56,8 +56,17 @@ import Testing
       _ = try runner.redis(bytes("DEL"), runner.keys.session(try runner.stored(id)))
       let large = [UInt8](repeating: 120, count: 4000)
       _ = try runner.run([bytes("CREATE"), large, bytes("ID"), id])
-      #expect(try Self.set(other, id, "next") == (.value(.integer(2)), ["write", "set"]))
+      #expect(try Self.set(other, id, "next") == (.value(.integer(2)), ["write"]))
       #expect(try runner.run([bytes("GET"), id])["data"] == .text("next"))
+
+      // The cache says that the session has no user, whose logout a write would then miss.
+      _ = try runner.redis(bytes("DEL"), runner.keys.session(try runner.stored(id)))
+      _ = try runner.run(create)
+      try other.run([bytes("GET"), id])
+      _ = try runner.redis(bytes("DEL"), runner.keys.session(try runner.stored(id)))
+      _ = try runner.run(create + [bytes("USER"), bytes("u")])
+      _ = try runner.redis(bytes("DEL"), runner.keys.epoch(ofUser: bytes("u")))
+      #expect(try Self.set(other, id, "revoked").reply.word == "NOSESSION")
     }
   }
 

@@ -24,6 +24,26 @@ import Testing
     }
   }
 
+  @Test func loginsAtPerUserMaxExamineAllSessionsOnlyOnce() async throws {
+    try await withSessions({ $0.perUserMax = 150 }) { _, runner in
+      for _ in 0..<152 { _ = try runner.create("a", "USER", "u") }
+      #expect(try runner.run("CREATE", "b", "USER", "u")["evicted"].elements?.count == 1)
+      #expect(runner.calls.reduce(0) { $0 + $1.leadCount + 1 } <= 20)
+      #expect(try runner.run("STATS", "USER", "u")["sessions"] == .integer(150))
+    }
+  }
+
+  @Test func aSessionThatExpiresAfterThatStillMakesRoom() async throws {
+    try await withSessions({ $0.perUserMax = 150 }) { _, runner in
+      for _ in 0..<150 { _ = try runner.create("a", "USER", "u") }
+      let brief = try runner.sessionKey(runner.create("a", "USER", "u", "IDLE", "1"))
+      try runner.eventually("it expires") {
+        try runner.redis(bytes("EXISTS"), brief) == .integer(0)
+      }
+      #expect(try runner.run("CREATE", "b", "USER", "u")["evicted"] == .array([]))
+    }
+  }
+
   @Test func perUserMaxCountsOnlyLiveAttachedKeys() async throws {
     try await withSessions({ $0.perUserMax = 220 }) { _, runner in
       let keys = (0...100).map { bytes(runner.configuration.prefix + "framework\($0)") }

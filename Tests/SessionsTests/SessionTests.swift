@@ -115,8 +115,9 @@ import Testing
         return (reply, runner.scripts.count { $0 == "set" })
       }
       try runner.run([bytes("GET"), id, bytes("FULL")])
-      #expect(try set("b") == (.value(.integer(2)), 1))
       #expect(try set("b") == (.value(.integer(2)), 0))
+      #expect(try set("b") == (.value(.integer(2)), 0))
+      #expect(runner.calls.allSatisfy { !$0.isWrite })
       #expect(try set("b", "VERSION", "2") == (.value(.integer(2)), 0))
       #expect(try set("b", "VERSION", "1").reply.word == "CONFLICT")
 
@@ -225,13 +226,13 @@ import Testing
   }
 
   @Test func absoluteLifetimeCapsIdleTimeout() async throws {
-    try await withSessions { _, runner in
+    try await withSessions { rig, runner in
       let id = text(try runner.create("data", "IDLE", "100", "ABSOLUTE", "1"))
       #expect(try runner.run("GET", id)["ttl"].integerValue ?? 9999 <= 1000)
       #expect(try runner.run("SET", id, "new").word == "answer")
       #expect(try runner.run("GET", id)["ttl"].integerValue ?? 9999 <= 1000)
       // Also where Redis would still have it: the deadline is what counts.
-      let late = try runner.create("data", "IDLE", "100", "USER", "u")
+      let late = try rig.connect().create("data", "IDLE", "100", "USER", "u")
       _ = try runner.redis(
         bytes("HSET"), try runner.sessionKey(late), bytes("absolute"), bytes("9"))
       #expect(try runner.run([bytes("GET"), late]).word == "nil")
@@ -273,6 +274,7 @@ import Testing
       #expect(try seen() != .text("\(back)"))
 
       try rewind()
+      try runner.run([bytes("GET"), id, bytes("NOTOUCH")])
       try runner.run([bytes("SET"), id, bytes("new"), bytes("KEEPTTL")])
       #expect(try runner.redis(bytes("PTTL"), key).integerValue ?? 0 <= 90_000)
       try runner.run([bytes("SET"), id, bytes("newer")])

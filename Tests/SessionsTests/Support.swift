@@ -140,12 +140,6 @@ final class Runner {
       if let hint = operation.learned { hints.learn(hint) }
     }
     var step = operation.start(nowMilliseconds: now(), isFenced: isFenced, hints: hints)
-    if let activation = operation.activation {
-      var counting = SessionOperation.activating([activation], SessionContext(configuration))
-      if case .call(let call) = counting.start(nowMilliseconds: now(), hints: hints) {
-        _ = try send(call)
-      }
-    }
     for _ in 0..<100_000 {
       switch step {
       case .call(let call):
@@ -159,10 +153,19 @@ final class Runner {
       case .pause(let milliseconds):
         usleep(UInt32(min(milliseconds, 250) * 1000))
         step = operation.resumed(nowMilliseconds: now())
-      case .reply(let reply): return reply
+      case .reply(let reply):
+        if let activation = operation.activation { try record(activation) }
+        return reply
       }
     }
     throw LabError.failed("an operation without an end")
+  }
+
+  private func record(_ activation: Activation) throws {
+    var counting = SessionOperation.activating([activation], SessionContext(configuration))
+    if case .call(let call) = counting.start(nowMilliseconds: now(), hints: hints) {
+      _ = try send(call)
+    }
   }
 
   /// The names of the last command's scripts, without those that ran before another in one write.

@@ -38,7 +38,7 @@ public struct RedisCall: Sendable, Equatable {
   package internal(set) var acknowledgesWrite: Bool
   /// Whether the session command continues if this call fails.
   private(set) var isOptional = false
-  /// Whether a ``SessionStep/confirm(timeoutMilliseconds:)`` must cover this call.
+  /// Whether a ``SessionStep/confirm(timeoutMilliseconds:coversReads:)`` must cover this call.
   package internal(set) var needsConfirmation = true
   /// Set for a call of the lock table whose result is needed before replicas have it. If its reply
   /// is held, it is also reported immediately, under this ticket.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Glibc
+import RESP
 
 /// What a command has learned about a session, for ``SessionHints``.
 package struct SessionHint: Sendable, Equatable {
@@ -12,6 +13,8 @@ package struct SessionHint: Sendable, Equatable {
   /// The global epoch that the session matched.
   var globalEpoch: GlobalEpoch
   var clock: RedisClock?
+  /// See ``SessionHints/prunedUntilMilliseconds(of:)``.
+  var prunedUntilMilliseconds = Int64.min
 
   /// The cached state that lets reads and writes do less work in Redis.
   struct Content: Sendable, Equatable {
@@ -33,6 +36,19 @@ package struct SessionHint: Sendable, Equatable {
     var milliseconds: Int64
     /// The value of the session's `seen` field for which this expiry holds.
     var seenMilliseconds: Int64
+  }
+}
+
+extension Procedure {
+  /// The state of a session that this command has just created or slid.
+  func freshContent(_ data: StoredData, version: Int64, idleMilliseconds: Int64, epoch: [UInt8]?)
+    -> SessionHint.Content
+  {
+    let pause = idleMilliseconds / 100 * context.configuration.slidingPercent
+    return SessionHint.Content(
+      version: version, digest: data.digest, isCompressed: data.expandedBytes != nil,
+      idleMilliseconds: idleMilliseconds, epoch: epoch,
+      slidesMilliseconds: flow.nowMilliseconds.addingClamped(pause))
   }
 }
 
@@ -82,10 +98,15 @@ struct RedisClock: Sendable, Equatable {
 /// A cache of recently used sessions, which saves Redis work. Other hosts write too, so every reply
 /// is checked against it. A stale or missing hint only costs another round trip.
 package struct SessionHints: Sendable {
-  private static let capacity = 4096
+  /// The table doubles while half of it is in use. A hint takes about 400 bytes.
+  static let capacities = 1024...65_536
+  private static let prunedUsersMax = 1000
+
   /// A two-way set-associative table, indexed by the start of the stored id, which is effectively
   /// random. A new hint goes first, and moves the previous one to second.
   private var hints: [SessionHint?] = []
+  private var count = 0
+  private var prunedUsers: [[UInt8]: Int64] = [:]
   private(set) var globalEpoch = GlobalEpoch()
   private(set) var clock: RedisClock?
 
@@ -97,9 +118,13 @@ package struct SessionHints: Sendable {
     return hints[position]
   }
 
+  /// Until this time, no session in the user's index expires, so a login at `sessions.perUserMax`
+  /// need not examine them all before it evicts one.
+  func prunedUntilMilliseconds(of user: [UInt8]) -> Int64 { prunedUsers[user] ?? .min }
+
   private func position(of stored: [UInt8]) -> Int? {
     guard !hints.isEmpty else { return nil }
-    let first = Self.firstPosition(stored)
+    let first = firstPosition(stored)
     return (first...first + 1).first { position in
       // `==` would compare byte by byte.
       guard let known = hints[position]?.stored, known.count == stored.count else { return false }
@@ -112,27 +137,40 @@ package struct SessionHints: Sendable {
     if let clock = hint.clock { self.clock = clock }
     if hint.globalEpoch.sentMilliseconds ?? .min >= globalEpoch.sentMilliseconds ?? .min {
       // The sessions of the previous global epoch may all be revoked.
-      if hint.globalEpoch.value != globalEpoch.value { hints = [] }
+      if hint.globalEpoch.value != globalEpoch.value { (hints, count, prunedUsers) = ([], 0, [:]) }
       globalEpoch = hint.globalEpoch
     }
     guard !hint.stored.isEmpty, hint.globalEpoch.value == globalEpoch.value,
       hint.user?.count ?? 0 <= ReadQuery.userBytesMax
     else { return }
-    if hints.isEmpty { hints = Array(repeating: nil, count: Self.capacity) }
-    if let position = position(of: hint.stored) {
-      hints[position] = hint
-    } else {
-      let first = Self.firstPosition(hint.stored)
-      hints.swapAt(first, first + 1)
-      hints[first] = hint
+    if hint.prunedUntilMilliseconds != .min, let user = hint.user {
+      if prunedUsers.count >= Self.prunedUsersMax { prunedUsers = [:] }
+      prunedUsers[user] = hint.prunedUntilMilliseconds
     }
+    if let position = position(of: hint.stored) { return hints[position] = hint }
+    if count >= hints.count / 2, hints.count < Self.capacities.upperBound { grow() }
+    insert(hint)
   }
 
-  private static func firstPosition(_ stored: [UInt8]) -> Int {
+  private mutating func grow() {
+    let old = hints
+    hints = Array(repeating: nil, count: max(2 * old.count, Self.capacities.lowerBound))
+    count = 0
+    for case let hint? in old.reversed() { insert(hint) }
+  }
+
+  private mutating func insert(_ hint: SessionHint) {
+    let first = firstPosition(hint.stored)
+    if hints[first + 1] == nil { count += 1 }
+    hints.swapAt(first, first + 1)
+    hints[first] = hint
+  }
+
+  private func firstPosition(_ stored: [UInt8]) -> Int {
     stored.withUnsafeBytes { bytes in
       guard bytes.count >= 8 else { return 0 }
       let mixed = bytes.loadUnaligned(as: UInt64.self) &* 0x9E37_79B9_7F4A_7C15
-      return Int(mixed >> 32) & (capacity - 2)
+      return Int(mixed >> 32) & (hints.count - 2)
     }
   }
 }

@@ -7,8 +7,9 @@ package enum SessionStep: Sendable, Equatable {
   /// ``SessionOperation/received(_:isWhole:nowMilliseconds:)``.
   case call(RedisCall)
   /// Wait until a replica has all writes so far or the timeout passes, and pass the result to
-  /// ``SessionOperation/confirmed(_:nowMilliseconds:)``.
-  case confirm(timeoutMilliseconds: Int64)
+  /// ``SessionOperation/confirmed(_:nowMilliseconds:)``. In a cluster, `coversReads` includes the
+  /// shards that the command has only read, where it may have seen an earlier command's revocation.
+  case confirm(timeoutMilliseconds: Int64, coversReads: Bool = true)
   /// Call ``SessionOperation/resumed(nowMilliseconds:)`` after this delay.
   case pause(milliseconds: Int64)
   /// Send this reply to the client. The command is finished.
@@ -139,7 +140,7 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// New information for the cache, if any.
   package var learned: SessionHint? { work.learned }
 
-  /// Reports the result of ``SessionStep/confirm(timeoutMilliseconds:)``.
+  /// Reports the result of ``SessionStep/confirm(timeoutMilliseconds:coversReads:)``.
   package mutating func confirmed(_ isConfirmed: Bool, nowMilliseconds: Int64) -> SessionStep {
     work.confirmed(isConfirmed)
   }
@@ -206,8 +207,8 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   /// The revocations to repeat if Redis loses data, whether or not a replica has confirmed them.
   package var logouts: [PendingRevocation] { work.logouts }
 
-  /// The session that the first step creates, if the caller must add it to `sessions:active` in the
-  /// same socket write. ``activating(_:_:)`` batches these for many commands.
+  /// A session that was created or whose expiry has slid. After the reply, the caller records it in
+  /// `sessions:active` with ``activating(_:_:)``, so that no client waits for statistics.
   package var activation: Activation? { work.activation }
 
   /// The lock to release after a successful write.

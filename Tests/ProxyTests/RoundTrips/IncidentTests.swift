@@ -52,7 +52,7 @@ import Testing
       let waiter = host.rig.connect()
       host.rig.push(
         waiter, "SESSION.IN shop SESSION.SET \(Self.id) a WAIT 300 ROUTE /pay/secret LABEL /pay")
-      host.settle()
+      host.pass(milliseconds: 150)
       let row = try #require(Self.locks(host).first)
       #expect(["user", "route"].map { row[$0]?.text } == ["ann", "/export"])
       #expect(row["waiters"] == .integer(1) && row["waiting-routes"]?.elements == [.text("/pay")])

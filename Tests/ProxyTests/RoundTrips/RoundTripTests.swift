@@ -9,10 +9,9 @@ import Testing
 @Suite(.needsRedis) struct RoundTripTests {
   /// One visit, in order. `A`, `B`, `C` and `D` are ids, `T` is the last token, and `H` a handle.
   private static let visit: [(command: String, sentinel: Int, cluster: Int)] = [
-    ("CREATE a ID A", 3, 3),
+    ("CREATE a ID A", 2, 2),
     ("GET A", 1, 1),
-    // A session's first write tries the short script in vain.
-    ("SET A b VERSION 1", 4, 4),
+    ("SET A b VERSION 1", 2, 2),
     ("GET A", 1, 1),
     ("SET A c VERSION 2", 2, 2),
     ("LOCK A GET SLIDE 60", 2, 2),
@@ -22,14 +21,14 @@ import Testing
     ("UNLOCK A T NOWAIT", 1, 1),
     ("LOCK A GET SLIDE 60", 2, 2),
     ("SET A d VERSION 3 TOKEN T UNLOCK", 2, 2),
-    ("REGENERATE A ID B GRACE 0 USER U LOGIN", 7, 11),
-    ("SET B e VERSION 4", 3, 3),
+    ("REGENERATE A ID B GRACE 0 USER U LOGIN", 6, 8),
+    ("SET B e VERSION 4", 2, 2),
     ("GET B", 1, 1),
     ("LOCK B GET SLIDE 60", 2, 2),
     ("SET B f VERSION 5 TOKEN T UNLOCK", 2, 2),
-    ("TOUCH B IDLE 600", 4, 4),
+    ("TOUCH B IDLE 600", 3, 3),
     ("BIND B 127.0.0.1 REPORT", 3, 3),
-    ("REGENERATE B ID C GRACE 0", 9, 11),
+    ("REGENERATE B ID C GRACE 0", 8, 10),
     ("CREATE a ID D USER U LOGIN", 4, 6),
     ("LIST U", 2, 2),
     ("LOGIN U FAIL", 4, 4),
@@ -48,6 +47,28 @@ import Testing
       let counts = try Self.run(on: host, name: "second")
       for (row, count) in zip(Self.visit, counts) {
         #expect(count == (mode == .sentinel ? row.sentinel : row.cluster), "\(row.command)")
+      }
+    }
+  }
+
+  /// The cached clock and global epoch have expired before each command, as on a quiet host.
+  @Test(arguments: SteppedHost.Mode.allCases)
+  func aQuietHostNeedsNoExtraRoundTrips(mode: SteppedHost.Mode) async throws {
+    try await SteppedHost.with(mode) { host in
+      // The first visit loads the scripts. The others spread over the shards.
+      for visit in 0..<7 {
+        let (guest, user) = ("the-guest-session-\(visit)", "the-user-session-\(visit)")
+        let commands = [
+          "CREATE a ID \(guest)", "GET \(guest)", "SET \(guest) b VERSION 1",
+          "REGENERATE \(guest) ID \(user) USER u\(visit) LOGIN", "SET \(user) c VERSION 2",
+          "GET \(user)",
+        ]
+        let counts = commands.map { command in
+          host.pass(milliseconds: 250)
+          return host.call("SESSION.\(command)").roundTrips
+        }
+        #expect(host.data(of: user) == "c")
+        if visit > 0 { #expect(counts == [2, 1, 2, mode == .sentinel ? 6 : 8, 2, 1], "\(visit)") }
       }
     }
   }

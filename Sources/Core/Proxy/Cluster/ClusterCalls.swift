@@ -197,10 +197,12 @@ final class ClusterCalls: WorkerComponent {
 
   // MARK: Confirmations
 
-  /// Waits for a replica of every shard that the command has used. Its reads count too, because
-  /// they may have seen an earlier command's revocation.
-  func confirm(_ run: SessionRun, _ client: Client, _ position: UInt64, timeoutMilliseconds: Int64)
-  {
+  /// Waits for a replica of every shard that the command has written to or, with `coversReads`,
+  /// used at all.
+  func confirm(
+    _ run: SessionRun, _ client: Client, _ position: UInt64, timeoutMilliseconds: Int64,
+    coversReads: Bool
+  ) {
     if run.confirmsAllShards {
       for owner in cluster.map.owners where run.shards[owner.shard] == nil {
         run.shards[owner.shard] = .init(generation: cluster.upstream(owner.shard).view.generation)
@@ -210,7 +212,9 @@ final class ClusterCalls: WorkerComponent {
     let coversAllSlots = run.confirmsAllShards || run.isKeyspaceScan
     if coversAllSlots, !cluster.map.view.halfOpenSlots.isEmpty { run.usedHalfOpenSlot = true }
     let isUnconfirmable = run.isOutdated || run.usedHalfOpenSlot
-    let shards = isUnconfirmable ? [] : run.shards.sorted { $0.key < $1.key }
+    let unconfirmedSteps = coversReads ? run.unconfirmedSteps : run.unconfirmedWriteSteps
+    let covered = run.shards.filter { coversReads || unconfirmedSteps[$0.key] != nil }
+    let shards = isUnconfirmable ? [] : covered.sorted { $0.key < $1.key }
     let request = request(
       .confirmation(run), of: run, client, position, partCount: max(1, shards.count))
     let payload = ClusterPart.Payload.confirmation(timeoutMilliseconds: timeoutMilliseconds)
@@ -224,7 +228,7 @@ final class ClusterCalls: WorkerComponent {
       let isSameMaster = cluster.upstream(shard).view.generation == use.generation
       // The parts of one step can use different connections, so the replicas' confirmation of one
       // part does not cover another.
-      let isKnown = !isSameMaster || use.replicatedStep > run.unconfirmedSteps[shard] ?? 0
+      let isKnown = !isSameMaster || use.replicatedStep > unconfirmedSteps[shard] ?? 0
       cluster.submit(part, of: client, reply: isKnown ? Self.confirmation(isSameMaster) : nil)
     }
   }
@@ -253,7 +257,11 @@ extension SessionRun {
   func noteShard(_ upstream: Upstream, for part: ClusterPart) {
     guard case .call(let call) = part.payload else { return }
     let shard = upstream.id.index
-    if part.fallback != nil, call.needsConfirmation { unconfirmedSteps[shard] = stepCount }
+    func noteUnconfirmed() {
+      unconfirmedSteps[shard] = stepCount
+      if call.isWrite { unconfirmedWriteSteps[shard] = stepCount }
+    }
+    if part.fallback != nil, call.needsConfirmation { noteUnconfirmed() }
     guard part.fallback == nil, shards[shard]?.generation != Self.lostGeneration else { return }
     if part.readsGlobalEpoch {
       // A session that does not match this epoch gets no tombstone, so only the epoch revokes it.
@@ -261,7 +269,7 @@ extension SessionRun {
       let isRegeneration = operation?.command.kind == SessionCommand.Kind.regenerate
       guard call.needsCurrentEpoch, !isRegeneration else { return }
     }
-    if !part.isReplicated { unconfirmedSteps[shard] = stepCount }
+    if !part.isReplicated { noteUnconfirmed() }
     shards[shard] = ShardUse(
       generation: upstream.view.generation, replicatedStep: part.isReplicated ? stepCount : 0)
   }

@@ -88,6 +88,8 @@ final class SessionRun {
   var stepCount = 0
   /// In a cluster: for each shard, the last step with a call that was not confirmed.
   var unconfirmedSteps: [Int: Int] = [:]
+  /// The same for calls that write.
+  var unconfirmedWriteSteps: [Int: Int] = [:]
   /// In a cluster: one of those shards has had a failover since it answered.
   var hasLostMaster = false
   /// In a cluster: it may have missed a key, because the key's slot was half open.

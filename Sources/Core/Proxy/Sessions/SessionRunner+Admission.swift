@@ -117,9 +117,6 @@ extension SessionRunner {
       }
     }
     noteLogin(operation, of: client, arguments)
-    if kind == .create, let activation = operation.activation {
-      queueActivation(activation, of: client)
-    }
     // These depend on what they find. The other revocations are repeated as pending ones.
     let isSearch =
       clusterCalls != nil && (kind == .kill || kind == .logoutAll && !operation.isKeyspaceScan)

@@ -47,8 +47,8 @@ extension SessionRunner {
     }
   }
 
-  /// Adds this iteration's new sessions to `sessions:active` in the same socket write. They are
-  /// batched because a script's overhead exceeds its work for one session.
+  /// Records this iteration's new and extended sessions in `sessions:active`. They are batched
+  /// because a script's overhead exceeds its work for one session.
   func sendActivations() {
     for (linkChoice, entries) in backlog.takeActivations() {
       var operation = SessionOperation.activating(entries, backlog.context)

@@ -6,6 +6,10 @@ import Sessions
 // The end of a session command: its reply, and the revocations that it leaves to be enforced.
 extension SessionRunner {
   func finishRun(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply) {
+    if let activation = run.operation?.activation {
+      let linkChoice = client.linkChoice % configuration.linksPerGroup
+      backlog.queueActivation(activation, linkChoice: linkChoice)
+    }
     // The command is taken, because a run whose reply waits for the state file finishes twice.
     let postponed = run.revocation.take().flatMap { finishRevocation($0, run, answer) }
     // Moved out, because each access in place would copy it.

@@ -59,11 +59,12 @@ final class SessionRunner: WorkerComponent {
       run.wait = .master
       run.loadedGeneration = nil
       sendCall(client, position, run, call, on: link)
-    case .confirm(let timeout):
+    case .confirm(let timeout, let coversReads):
       run.call = nil
       run.wait = .confirmation
       if let clusterCalls, client.lane == nil {
-        return clusterCalls.confirm(run, client, position, timeoutMilliseconds: timeout)
+        return clusterCalls.confirm(
+          run, client, position, timeoutMilliseconds: timeout, coversReads: coversReads)
       }
       run.appliedGeneration = run.appliedGeneration ?? route(client).view.generation
       guard run.replicatedGeneration != route(client).view.generation else {
@@ -298,10 +299,6 @@ final class SessionRunner: WorkerComponent {
     let (old, new) = (backlog.sessions, configuration.sessions)
     backlog.reconfigure(new)
     if old.database != new.database || old.prefix != new.prefix { sessionsMoved() }
-  }
-
-  func queueActivation(_ activation: Activation, of client: Client) {
-    backlog.queueActivation(activation, linkChoice: client.linkChoice % configuration.linksPerGroup)
   }
 }
 

@@ -44,6 +44,8 @@ extension Upstream {
     if case .part(let part) = run.purpose, part.fallback != nil { return false }
     if case .readAhead = run.origin.purpose { return true }
     guard case .client = run.origin.purpose else { return false }
-    return run.origin.operation?.command.isRevocation == false && run.origin.writtenMaster == nil
+    // In a cluster, a write of the first step does not excuse that step's other parts.
+    let hasBegun = run.origin.writtenMaster != nil && run.origin.stepCount != 1
+    return run.origin.operation?.command.isRevocation == false && !hasBegun
   }
 }

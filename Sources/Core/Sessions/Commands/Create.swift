@@ -83,9 +83,8 @@ struct SessionCreate: Procedure {
   private var lifeMilliseconds: Int64
   private var clock: RedisClock?
   private var isClockNew = false
-  private(set) var activation: Activation?
-  private var hasMasterChanged = false
-  private var isMade = false
+  /// The epochs that the session has. Nil unless it exists.
+  private var madeWith: Epochs?
   /// The call that creates the session is in flight.
   private var isCreating = false
   private(set) var isUndoing = false
@@ -114,19 +113,20 @@ struct SessionCreate: Procedure {
   }
 
   var learned: SessionHint? {
-    var hint = flow.epochs.hint(of: new.stored, user: isMade ? options.user : nil)
+    var hint = flow.epochs.hint
+    if let madeWith, !options.user.isEmpty, let data {
+      let content = freshContent(
+        data, version: 1, idleMilliseconds: idleMilliseconds, epoch: madeWith.ofUser)
+      hint = loginHint(new.stored, user: options.user, content, globalEpoch: madeWith.global.value)
+    }
     if isClockNew { hint?.clock = clock }
     return hint
   }
 
   mutating func expect(_ hints: SessionHints) {
     flow.epochs.global = hints.globalEpoch
+    flow.prunedUntilMilliseconds = hints.prunedUntilMilliseconds(of: options.user)
     clock = hints.clock
-  }
-
-  mutating func masterChanged() {
-    flow.masterChanged()
-    hasMasterChanged = true
   }
 
   mutating func begin() -> SessionStep {
@@ -142,8 +142,8 @@ struct SessionCreate: Procedure {
         work.unlessRevoked { $0.send(late) { work, _ in work.create(data) } }
       }
     }
-    return createAnonymous(data)
-      ?? readEpochsIfNeeded(of: nil) { $0.unlessRevoked { $0.create(data) } }
+    guard checksLogouts else { return createAnonymous(data) ?? create(data, readsEpoch: true) }
+    return readEpochsIfNeeded(of: nil) { $0.unlessRevoked { $0.create(data) } }
   }
 
   /// The client knows a given id even if this command is interrupted, so the id is indexed first.
@@ -173,15 +173,16 @@ struct SessionCreate: Procedure {
       SessionScript.createAnonymous, [keys.session(new.stored)],
       [bytes(idleMilliseconds), bytes(now), bytes(now + lifeMilliseconds)] + content(data)
         + (global.value.map { [bytes("all"), $0] } ?? []))
-    let expiry = now + idleMilliseconds
-    activation = Activation(stored: new.stored, nowMilliseconds: now, expiryMilliseconds: expiry)
     return send([call]) { work, replies in
       guard replies == [.integer(1)] else { return .unexpected }
-      guard work.hasMasterChanged else { return .reply(work.result) }
-      // Only the previous master may have counted the session.
-      let again = work.context.activating(work.new.stored, at: now, until: expiry)
-      return work.reply(work.result, after: [again])
+      return work.finishAnonymous(at: now, until: now + work.idleMilliseconds)
     }
+  }
+
+  private mutating func finishAnonymous(at made: Int64, until expiry: Int64) -> SessionStep {
+    flow.activation = Activation(
+      stored: new.stored, nowMilliseconds: made, expiryMilliseconds: expiry)
+    return .reply(result)
   }
 
   /// An adopted id gets a marker, because a signed cookie cannot be deleted like an imported key.
@@ -190,22 +191,26 @@ struct SessionCreate: Procedure {
     return [keys.session(new.stored)] + (isAdoption ? [keys.adoptionMarker(new.stored)] : [])
   }
 
-  private mutating func create(_ data: StoredData) -> SessionStep {
-    let sent = flow.nowMilliseconds
+  /// - Parameter readsEpoch: The cached global epoch is used while it is read again. If it has
+  ///   changed, a second run of the script corrects the session before the reply.
+  private mutating func create(_ data: StoredData, readsEpoch: Bool = false) -> SessionStep {
+    let (sent, epochs) = (flow.nowMilliseconds, flow.epochs)
     let call = RedisCall(
       SessionScript.create, createdKeys,
-      flow.epochs.arguments + [
+      epochs.arguments + [
         bytes(idleMilliseconds), bytes(lifeMilliseconds), isGiven ? nonce : [], options.user,
       ] + content(data), options.user.isEmpty ? .write : .background)
     isCreating = true
-    return run(call) { work, answer in
+    let created: Then<[RESPValue]> = { work, replies in
       work.isCreating = false
+      guard let answer = replies.last.flatMap(ScriptAnswer.init) else { return .unexpected }
+      guard work.flow.epochs.isSame(as: epochs) else { return work.create(data) }
       if answer.word == .taken {
         let user = work.reserving.isEmpty ? nil : work.options.user
         return work.refuseTakenID(work.new.stored, reservedFor: user)
       }
       guard answer.word == .ok else { return .unexpected }
-      work.isMade = true
+      work.madeWith = epochs
       // This is a retry, and the session was revoked after the first attempt.
       guard let made = answer.integer(0), let absolute = answer.integer(1) else {
         return work.deleteImportedKey { .reply($0.result) }
@@ -217,6 +222,8 @@ struct SessionCreate: Procedure {
       }
       return work.admit(madeMilliseconds: made, absoluteMilliseconds: absolute)
     }
+    guard readsEpoch else { return send([call], then: created) }
+    return readEpochsIfNeeded(of: nil, along: [call], then: created)
   }
 
   /// An imported key is deleted once the session cannot be refused, and before others are evicted.
@@ -224,10 +231,10 @@ struct SessionCreate: Procedure {
     -> SessionStep
   {
     let expiry = min(made.addingClamped(idleMilliseconds), absoluteMilliseconds)
-    let activation = [context.activating(new.stored, at: made, until: expiry)]
     guard !options.user.isEmpty else {
-      return deleteImportedKey { $0.reply($0.result, after: activation) }
+      return deleteImportedKey { $0.finishAnonymous(at: made, until: expiry) }
     }
+    let activation = [context.activating(new.stored, at: made, until: expiry)]
     let addition = options.addition(of: new.stored, absoluteMilliseconds, nonce: nonce)
     guard options.isRejecting, !mayHaveDeletedKey else {
       let login = isLogin ? Login(user: options.user, isSuccess: true, nonce: nonce) : nil
@@ -252,7 +259,7 @@ struct SessionCreate: Procedure {
   }
 
   private mutating func discard(_ refusal: SessionReply) -> SessionStep {
-    (isMade, mayHaveDeletedKey) = (false, false)
+    (madeWith, mayHaveDeletedKey) = (nil, false)
     let dropping = options.user.isEmpty ? [] : context.dropping(new.member, of: options.user)
     let call = RedisCall(SessionScript.discard, createdKeys, [], .background)
     return reply(refusal, after: context.deactivating([new.stored]) + dropping + [call])
@@ -264,6 +271,8 @@ struct SessionCreate: Procedure {
       .init("evicted", .array(flow.revoked.handles)), .init("handle", .text(new.handle)),
     ])
   }
+
+  private var isMade: Bool { madeWith != nil }
 
   /// Once the imported key is deleted, the client must get the session despite the error.
   mutating func interrupted(by word: ErrorWord?) -> SessionStep? {
@@ -335,7 +344,7 @@ struct SessionCreate: Procedure {
       return .reply(EndReason.logout.reply)
     }
     // If an attempt on a previous master created the session, the logout has revoked it.
-    (isMade, mayHaveDeletedKey) = (false, false)
+    (madeWith, mayHaveDeletedKey) = (nil, false)
     return send(context.marking([imported])) { work, _ in
       work.send([RedisCall(KeyScript.erase, [key], [database])]) { _, _ in .reply(.noKey) }
     }

@@ -202,7 +202,8 @@ struct SessionGet: Procedure {
     notes += answer.bindingNotes(of: followed, from: options.address)
     switch answer.word {
     case .ok:
-      return reply(found(answer), after: upkeep(of: followed, after: answer, isFenced: isFenced))
+      let calls = upkeep(of: followed, after: answer, isFenced: isFenced)
+      return reply(found(answer), after: calls)
     case .none:
       let reason = answer[0].text.flatMap(EndReason.init) ?? .unknown
       return .reply(options.missing(reason, ageMilliseconds: answer.integer(1)))
@@ -216,13 +217,22 @@ struct SessionGet: Procedure {
 
   private mutating func found(_ answer: ScriptAnswer) -> SessionReply {
     let user = answer.bytes(5)
-    if user != known?.user {
-      hint = SessionHint(stored: followed.stored, user: user, globalEpoch: flow.epochs.global)
-    }
     let stored = StoredData(
       bytes: answer.bytes(2) ?? [], expandedBytes: answer.integer(3).map { Int($0) })
+    let version = answer[4].clampedInteger ?? 0
+    // After a slide, the TTL is the idle timeout. Near the absolute deadline it is less, which only
+    // makes the hint useless.
+    let content = flow.activation.map {
+      freshContent(
+        stored, version: version, idleMilliseconds: $0.expiryMilliseconds - $0.nowMilliseconds,
+        epoch: user == nil ? nil : flow.epochs.ofUser)
+    }
+    if content != nil || user != known?.user {
+      hint = SessionHint(
+        stored: followed.stored, user: user, content: content, globalEpoch: flow.epochs.global)
+    }
     context.reads?.record(
-      followed.stored, version: answer[4].clampedInteger ?? 0, digest: stored.digest,
+      followed.stored, version: version, digest: content?.digest ?? stored.digest,
       at: flow.nowMilliseconds)
     var more: [SessionReply.Field] = []
     if options.isFull {

@@ -106,6 +106,11 @@ struct SessionRegenerate: Procedure {
   private var tries = 0
   /// The most recent copy, which must be deleted unless it is committed.
   private var copy: SessionCopy?
+  /// The user in whose index the new id was reserved before there was a copy.
+  private var reservedUser: [UInt8]?
+  private var cachedEpoch: [UInt8]?
+  /// The state of the copy. Nil if an earlier attempt or run may have written it.
+  private var content: SessionHint.Content?
   private(set) var pendingRevocations: [PendingRevocation] = []
 
   init(
@@ -125,11 +130,22 @@ struct SessionRegenerate: Procedure {
   var isLogin: Bool { request.loginNonce != nil }
 
   var learned: SessionHint? {
-    flow.epochs.hint(of: new.stored, user: phase.hasWon ? copy?.user : nil)
+    guard phase.hasWon, let copy, let user = copy.user else { return flow.epochs.hint }
+    return loginHint(new.stored, user: user, content, globalEpoch: copy.globalEpoch)
+  }
+
+  mutating func expect(_ hints: SessionHints) {
+    let known = hints[followed.stored]
+    flow.epochs = Epochs(user: known?.user, global: hints.globalEpoch)
+    flow.prunedUntilMilliseconds = hints.prunedUntilMilliseconds(of: request.options.user)
+    cachedEpoch = known?.content?.epoch
   }
 
   var remainder: (any SessionWork)? {
-    guard phase != .indexed, let copy else { return nil }
+    guard phase != .indexed else { return nil }
+    guard let copy else {
+      return reservedUser.map { ReservationCleanup(flow: Flow(context), new: new.stored, user: $0) }
+    }
     // The copy of an anonymous session can expire by itself, unless the client knows its id.
     guard copy.user != nil || given != nil && !phase.hasWon else { return nil }
     return RegenerationCleanup(
@@ -164,25 +180,38 @@ struct SessionRegenerate: Procedure {
       request.options.address?.hexadecimal ?? [], required?.argument ?? [], condition.token,
       flag(freezes),
     ]
-    return runWithEpochs {
+    let call: @Sendable (Epochs) -> RedisCall = {
       RedisCall(
         RegenerationScript.read, names, $0.arguments + arguments, freezes ? .background : .read)
-    } then: { work, answer in
+    }
+    // A login prepares its user's keys in the same round trip.
+    let user = request.options.user
+    let early =
+      user.isEmpty || phase == .revoked
+      ? [] : preparing(user, isNew: true, lifeMilliseconds: expectedLifeMilliseconds)
+    return runWithCachedEpochs(ofUser: cachedEpoch, call, along: early) { work, result in
+      let (answer, replies) = result
       guard work.given != nil, answer.word == .none || answer.word == .moved else {
-        return work.read(answer)
+        return work.read(answer, prepared: replies)
       }
-      return work.unlessRepeated { $0.read(answer) }
+      return work.unlessRepeated { $0.read(answer, prepared: replies) }
     }
   }
 
-  private mutating func read(_ answer: ScriptAnswer) -> SessionStep {
+  /// The new session's lifetime, as far as it is known before the old session is read.
+  private var expectedLifeMilliseconds: Int64 {
+    (request.options.absoluteSeconds ?? context.configuration.absoluteSeconds) * 1000
+  }
+
+  private mutating func read(_ answer: ScriptAnswer, prepared: [RESPValue]) -> SessionStep {
     if phase == .revoked { return giveUp(.reply(.noSession)) }
     switch answer.word {
     case .ok:
       guard let copy = SessionCopy(answer, request) else { return .unexpected }
       var data: [UInt8]? { answer[2].dictionary?["data"]?.bulk }
       guard required?.isReused(by: data, at: flow.nowMilliseconds) == true else {
-        return prepare(copy)
+        let isPrepared = !prepared.isEmpty && copy.lifeMilliseconds <= expectedLifeMilliseconds
+        return isPrepared ? write(copy, prepared: prepared) : prepare(copy)
       }
       // The next attempt raises the session's version and reports the conflict.
       required?.isRejected = true
@@ -208,18 +237,31 @@ struct SessionRegenerate: Procedure {
     }
   }
 
-  /// A session keeps its epoch unless its user changes, so that a new id cannot undo a logout.
   private mutating func prepare(_ copy: SessionCopy) -> SessionStep {
-    // A reservation needs the same cleanup as a copy.
-    if self.copy == nil, !reserving(copy).isEmpty { self.copy = copy }
-    guard let user = copy.user, user != copy.formerUser else {
-      return send(reserving(copy)) { work, _ in work.write(copy) }
-    }
-    return ensureEpoch(
-      of: user, candidate: request.epoch,
-      lifeMilliseconds: copy.absoluteMilliseconds - copy.nowMilliseconds, isUrgent: true,
-      along: reserving(copy)
-    ) { work, epoch in work.write(copy.with(epoch: epoch)) }
+    guard let user = copy.user else { return write(copy) }
+    let calls = preparing(
+      user, isNew: copy.keptUser == nil, lifeMilliseconds: copy.lifeMilliseconds)
+    return send(calls) { $0.write(copy, prepared: $1) }
+  }
+
+  /// The calls that must precede the copy: a new user's epoch, and then the index entry.
+  private mutating func preparing(_ user: [UInt8], isNew: Bool, lifeMilliseconds life: Int64)
+    -> [RedisCall]
+  {
+    let epoch = ensuringEpoch(
+      of: user, candidate: request.epoch, lifeMilliseconds: life, isUrgent: true)
+    let calls = isNew ? [epoch] : []
+    // The client knows a given id even if this command is interrupted, so the id is indexed first.
+    // With `REJECT` it is not, because an existing entry counts as admitted.
+    guard given != nil, !request.options.isRejecting else { return calls }
+    reservedUser = user
+    return calls + [context.reserving(new.stored, of: user, lifeMilliseconds: bytes(life)).optional]
+  }
+
+  /// A session keeps its epoch unless its user changes, so that a new id cannot undo a logout.
+  private mutating func write(_ copy: SessionCopy, prepared: [RESPValue]) -> SessionStep {
+    guard let user = copy.user, user != copy.formerUser else { return write(copy) }
+    return useEpoch(prepared[0], of: user) { $0.write(copy.with(epoch: $1)) }
   }
 
   private mutating func write(_ copy: SessionCopy) -> SessionStep {
@@ -230,24 +272,22 @@ struct SessionRegenerate: Procedure {
     }
   }
 
-  /// The client knows a given id even if this command is interrupted, so the id is indexed first.
-  /// With `REJECT` it is not, because an existing entry counts as admitted.
-  private func reserving(_ copy: SessionCopy) -> [RedisCall] {
-    guard given != nil, let user = copy.user, !request.options.isRejecting else { return [] }
-    let life = bytes(copy.absoluteMilliseconds - copy.nowMilliseconds)
-    return [context.reserving(new.stored, of: user, lifeMilliseconds: life).optional]
-  }
-
   private mutating func wrote(_ copy: SessionCopy, _ answer: ScriptAnswer) -> SessionStep {
     given?.stamp = answer.bytes(0) ?? []
     if answer.word == .taken {
       (self.copy, phase) = (nil, .copying)
-      return refuseTakenID(new.stored, reservedFor: reserving(copy).isEmpty ? nil : copy.user)
+      return refuseTakenID(new.stored, reservedFor: reservedUser.take())
     }
     guard answer.word == .ok else {
       tries += 1
       return begin()
     }
+    content =
+      phase.mayHaveCommitted
+      ? nil
+      : freshContent(
+        copy.data, version: copy.version, idleMilliseconds: copy.idleMilliseconds, epoch: copy.epoch
+      )
     guard keys.isCluster, !phase.mayHaveCommitted, copy.user == copy.formerUser else {
       return admit(copy)
     }
@@ -320,7 +360,7 @@ struct SessionRegenerate: Procedure {
         return work.removeAbandonedCopy(work.new.stored, madeBy: work.request.nonce, then: next)
       }
       // The copy is the live session now, and must not be cleaned up.
-      work.copy = nil
+      (work.copy, work.content) = (nil, nil)
       let names = [work.keys.session(work.new.stored), work.keys.lock(work.new.stored)]
       return work.runWithEpochs {
         RedisCall(RegenerationScript.read, names, $0.arguments + [[], [], [], flag(false)], .read)
@@ -368,8 +408,9 @@ struct SessionRegenerate: Procedure {
   }
 
   private mutating func discardCopy(then next: @escaping Next) -> SessionStep {
-    guard let user = copy.take().map(\.user) else { return next(&self) }
-    return removeCopy(new.stored, of: user, given: given, then: next)
+    let (copy, reserved) = (copy.take(), reservedUser.take())
+    guard copy != nil || reserved != nil else { return next(&self) }
+    return removeCopy(new.stored, of: copy?.user ?? reserved, given: given, then: next)
   }
 
   /// The successor may have been revoked or regenerated in turn.

@@ -65,7 +65,8 @@ extension SessionSet {
     case .ok:
       learn(answer)
       hasRepeatedResult = answer.integer(3) == nil
-      return reply(.value(answer[0]), after: activating(followed.stored, after: answer))
+      flow.activation = Activation(followed.stored, after: answer)
+      return .reply(.value(answer[0]))
     case .none: return missing(answer)
     case .moved:
       // The tombstone's history has ruled out an earlier write, and it has no version.

@@ -9,7 +9,7 @@ extension SessionSet {
     var arguments = [
       Self.text(of: content.version, isCompressed: content.isCompressed),
       Self.nonceFields[Int(next & 7)], nonce + bytes(":\(next)"), data.bytes,
-      version == nil ? state(of: content) : [],
+      state(of: content), bytes(version ?? WriteCondition.versionMax),
     ]
     if !token.isEmpty {
       names.append(keys.lock(followed.stored))
@@ -22,7 +22,8 @@ extension SessionSet {
 
   private static let nonceFields = (0..<8).map { bytes("w\($0)") }
 
-  /// What must be unchanged for the short script to replace a later version than the cached one.
+  /// What must be unchanged for the short script to replace a version that is marked, or later
+  /// than the cached one.
   private func state(of content: SessionHint.Content) -> [UInt8] {
     var state: [UInt8] = []
     state.reserveCapacity(64)
@@ -38,7 +39,7 @@ extension SessionSet {
   static func version(in answer: RESPValue, cached: Int64) -> Int64? {
     if answer == .integer(1) { return cached + 1 }
     guard case .bulk = answer, let version = answer.integerValue else { return nil }
-    return version > cached && version <= WriteCondition.versionMax ? version : nil
+    return version >= cached && version <= WriteCondition.versionMax ? version : nil
   }
 
   /// The version in the format of ``SessionScript/write``.

@@ -34,7 +34,7 @@ enum LockScript {
 
   /// Releases a lock that is known to be held. Both parameters are Lua expressions.
   static func freeing(_ key: String, token: String) -> String {
-    "\(Fragment.allowingSet(key)) call('SET', \(key), 'freed:' .. \(token), 'PX', 20000)"
+    Fragment.overwrite(key, with: "'freed:' .. \(token)", milliseconds: "'20000'")
   }
 
   /// Releases, acquires or hands over a lock atomically.
@@ -88,8 +88,7 @@ enum LockScript {
       end
       local text = string.format('%.0f', number)
       -- Some drivers lock even to read, so this must work at maxmemory.
-      \(Fragment.allowingSet("key"))
-      call('SET', key, own .. text, 'PX', ms)
+      \(Fragment.overwrite("key", with: "own .. text", milliseconds: "ms"))
       if found[1] then call('HSET', session, 'fence', text) end
       return {'OK', freed, own .. text, number, tonumber(ms), tonumber(found[1])}
       """)

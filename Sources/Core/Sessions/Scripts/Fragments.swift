@@ -33,6 +33,13 @@ enum Fragment {
   /// another write. `DEL` would do that too, but not while a cluster migrates the key's slot.
   static func allowingSet(_ key: String) -> String { "call('PEXPIRE', \(key), 60000)" }
 
+  /// Overwrites the string `key`, also at `maxmemory`. Unlike ``allowingSet(_:)``, it usually
+  /// replicates only one write. The parameters are Lua expressions without effects.
+  static func overwrite(_ key: String, with value: String, milliseconds: String) -> String {
+    let arguments = "'SET', \(key), \(value), 'PX', \(milliseconds)"
+    return "if redis.pcall(\(arguments)).err then \(allowingSet(key)) call(\(arguments)) end"
+  }
+
   /// Drops a few expired entries of a sorted set, so that no call has to clear a large backlog.
   static func clear(atMost count: Int) -> String {
     """

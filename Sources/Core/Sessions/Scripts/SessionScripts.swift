@@ -138,43 +138,46 @@ enum SessionScript {
   /// before.
   ///
   /// `KEYS`: the session, and optionally its lock. `ARGV`: the cached version; the field for the
-  /// nonce and its value (see ``Fragment/written``); the data; the cached state; the token, if
-  /// there is a lock; and the uncompressed size, if the data is compressed.
+  /// nonce and its value (see ``Fragment/written``); the data; the cached state; the highest
+  /// version to replace; the token, if there is a lock; and the uncompressed size, if the data is
+  /// compressed.
   ///
   /// Returns 1 if it replaced the cached version. A stored version has one leading zero if the data
-  /// is compressed, and two if the idle timeout changed or the session was frozen since the last
-  /// write. One comparison therefore rejects a stale cache.
+  /// is compressed. It has two if, since the last write, the session was created under a given id
+  /// or frozen, or its idle timeout changed. One comparison therefore detects a stale cache.
   ///
-  /// A later version is replaced too if the cached state still holds: the idle timeout, the user's
-  /// epoch and the global epoch, separated by spaces. Only the data differs from the cache then,
-  /// and the script returns the resulting version as a string. An empty state never matches.
+  /// If that comparison fails, the data is still replaced if the cached state holds: the idle
+  /// timeout, the user's epoch and the global epoch, separated by spaces. The script then returns
+  /// the resulting version as a string.
   ///
-  /// Returns 0 without writing in any other case, and if it finds its own nonce.
+  /// Returns `CONFLICT` without writing in any other case, and if it finds its own nonce.
   static let write = Script("write", writing(andFinally: ""))
 
   /// ``write``, which also releases the lock if it succeeds.
   static let writeAndUnlock = Script(
-    "write", writing(andFinally: LockScript.freeing("lock", token: "ARGV[6]")))
+    "write", writing(andFinally: LockScript.freeing("lock", token: "ARGV[7]")))
 
   private static func writing(andFinally last: String) -> String {
     """
     local call, ARGV, key, lock = redis.call, ARGV, KEYS[1], KEYS[2]
-    local found, size = call('HGET', key, 'version'), ARGV[lock and 7 or 6]
-    local held = lock and call('GET', lock)
-    if lock and \(forbids("ARGV[6]")) then return 0 end
+    local found, size = call('HGET', key, 'version'), ARGV[lock and 8 or 7]
+    local held, refusal = lock and call('GET', lock), {'CONFLICT'}
+    if lock and \(forbids("ARGV[7]")) then return refusal end
     local field, entry, data, result = ARGV[2], ARGV[3], ARGV[4], 1
     local text, wasCompressed
     if found == ARGV[1] then
       text = entry:sub(\(SessionSet.nonceLength + 2))
     else
-      text = found and ARGV[5] ~= '' and found:match('^0?([1-9]%d*)$')
+      text = found and found:match('^0?0?([1-9]%d*)$')
       local version = text and #text < 16 and tonumber(text)
-      if not version or version <= tonumber(ARGV[1]) then return 0 end
+      if not version or version < ARGV[1] + 0 or version > ARGV[6] + 0
+        or found:sub(1, 2) == '00' and call('HEXISTS', key, 'frozen') == 1 then return refusal end
       local was = call('HMGET', key, 'idle', 'epoch', 'all', 'data', 'size', \(Fragment.nonceFields))
-      if (was[1] or '') .. ' ' .. (was[2] or '') .. ' ' .. (was[3] or '') ~= ARGV[5] then return 0 end
+      local state = (was[1] or '') .. ' ' .. (was[2] or '') .. ' ' .. (was[3] or '')
+      if state ~= ARGV[5] then return refusal end
       local nonce, find = entry:sub(1, \(SessionSet.nonceLength + 1)), string.find
       for i = 6, #was do
-        if was[i] and find(was[i], nonce, 1, true) then return 0 end
+        if was[i] and find(was[i], nonce, 1, true) then return refusal end
       end
       if was[4] == data and was[5] == (size or false) then
         \(Fragment.recordUnchanged("nonce .. text", after: "was[6]"))
@@ -277,7 +280,7 @@ enum SessionScript {
   // MARK: For entries of a user's index
 
   /// Checks for a live session of the user `ARGV[3]`. Returns the times of its creation and last
-  /// use; with `ARGV[4]`, also its TTL, address and `META`.
+  /// use, and its TTL; with `ARGV[4]`, also its address and `META`.
   static let peek = Script(
     "peek",
     Fragment.load + """
@@ -285,10 +288,8 @@ enum SessionScript {
       if s.gone == 'regenerated' then return {'NONE', s.gone, call('HGET', key, 'next')} end
       if s.user ~= ARGV[3] then return {'NONE', s.gone} end
       if refusal then return refusal end
-      local result = {'OK', tonumber(s.created), tonumber(s.seen)}
-      if ARGV[4] == '1' then
-        result[4], result[5], result[6] = call('PTTL', key), unpack(call('HMGET', key, 'ip', 'meta'))
-      end
+      local result = {'OK', tonumber(s.created), tonumber(s.seen), call('PTTL', key)}
+      if ARGV[4] == '1' then result[5], result[6] = unpack(call('HMGET', key, 'ip', 'meta')) end
       return result
       """)
 

@@ -9,10 +9,14 @@ enum StatisticsScript {
   /// Records when sessions expire. `ARGV`: the current time, then each session's expiry and stored
   /// id, the latest expiry first. Times stay strings, because a numeric argument costs Redis twice
   /// as much. A named namespace is also recorded in `KEYS[2]`.
+  ///
+  /// The sessions exist, so it passes at `maxmemory`. It does nothing while Redis rejects all
+  /// writes.
   static let activate = Script(
     "activate",
     """
     local call, key, now, expiry = redis.call, KEYS[1], ARGV[1], ARGV[2]
+    if type(redis.pcall('ZREM', key, '')) == 'table' then return 1 end
     call('ZADD', key, unpack(ARGV, 2))
 
     """ + Fragment.lengthen("key", to: "expiry - now") + """
@@ -29,12 +33,6 @@ enum StatisticsScript {
       if ARGV[3]:byte(idEnd) % 16 < (#ARGV - 1) / 2 then
 
       """ + Fragment.clear(atMost: 128) + "end return 1")
-
-  /// ``activate`` for an existing session whose expiry has slid. It passes at `maxmemory`, and does
-  /// nothing while Redis rejects all writes, so that a read never waits for statistics.
-  static let prolong = Script(
-    "activate",
-    "if type(redis.pcall('ZREM', KEYS[1], '')) == 'table' then return 1 end\n" + activate.source)
 
   /// Counts the unexpired sessions.
   static let active = Script(

@@ -52,7 +52,7 @@ enum UserScript {
 
         """ + Fragment.lengthen("key", to: "left") + Fragment.lengthen("KEYS[2]", to: "left") + """
         end
-        local last = count <= page and -1 or math.min(count - room + 21, page) - 1
+        local last = count <= page and -1 or math.min(count - room + 5, page) - 1
         local first = isFull and (skips and sessions() or call('ZRANGE', key, 0, last, 'WITHSCORES'))
         if first and skips and last >= 0 then first = {unpack(first, 1, 2 * last + 2)} end
         return {isRefused and 'LIMIT' or 'OK', count, first or {},

@@ -12,6 +12,15 @@ package struct Activation: Sendable, Equatable {
   let expiryMilliseconds: Int64
 }
 
+extension Activation {
+  /// Returns nil unless a script's answer ends with the times of a slide.
+  init?(_ stored: [UInt8], after answer: ScriptAnswer) {
+    guard let times = answer.rest.last?.elements?.compactMap(\.clampedInteger), times.count == 2
+    else { return nil }
+    self.init(stored: stored, nowMilliseconds: times[0], expiryMilliseconds: times[1])
+  }
+}
+
 extension SessionOperation {
   /// Adds 1 to ``Activation/perCallMax`` sessions to `sessions:active`. No client waits for the
   /// reply.
@@ -30,23 +39,12 @@ extension SessionContext {
     return activating([activation], in: Namespace(ofSession: stored))
   }
 
-  /// Updates the entry of a session whose expiry has slid.
-  func prolonging(_ stored: [UInt8], at now: Int64, until expiry: Int64) -> RedisCall {
-    let arguments = [bytes(now), bytes(expiry), stored]
-    let names = activationKeys(Namespace(ofSession: stored))
-    return RedisCall(StatisticsScript.prolong, names, arguments, .background).upkeep
-  }
-
   fileprivate func activating(_ activations: [Activation], in namespace: Namespace) -> RedisCall {
     let latestFirst = activations.sorted { $0.expiryMilliseconds > $1.expiryMilliseconds }
     let entries = latestFirst.flatMap { [bytes($0.expiryMilliseconds), $0.stored] }
     let now = bytes(activations.first?.nowMilliseconds ?? 0)
-    let names = activationKeys(namespace)
+    let names = namespace.isNamed ? [keys.active(in: namespace), keys.namespaces] : [keys.active]
     return RedisCall(StatisticsScript.activate, names, [now] + entries, .background).upkeep
-  }
-
-  private func activationKeys(_ namespace: Namespace) -> [[UInt8]] {
-    namespace.isNamed ? [keys.active(in: namespace), keys.namespaces] : [keys.active]
   }
 
   func deactivating(_ stored: [[UInt8]]) -> [RedisCall] {

@@ -24,14 +24,6 @@ struct Epochs: Sendable {
     global.sentMilliseconds.map { _ in SessionHint(stored: [], globalEpoch: global) }
   }
 
-  /// The hint, with a new session's user added, so that the session's next command can read that
-  /// user's epoch in advance.
-  func hint(of stored: [UInt8], user: [UInt8]?) -> SessionHint? {
-    guard var hint, let user, !user.isEmpty else { return hint }
-    (hint.stored, hint.user) = (stored, user)
-    return hint
-  }
-
   func isKnown(at now: Int64) -> Bool { global.isFresh(at: now) && (user == nil || ofUser != nil) }
 
   func isSame(as other: Epochs) -> Bool { user == other.user && arguments == other.arguments }
@@ -141,6 +133,26 @@ extension Procedure {
     readEpochsIfNeeded(of: flow.epochs.user) { $0.runWithEpochs(call, tries: 1, then: next) }
   }
 
+  /// ``runWithEpochs(_:then:)`` for a script that is harmless with outdated epochs. It first tries
+  /// the cached ones, in the round trip that reads them.
+  ///
+  /// - Parameter others: Calls for the same round trip. Their replies are passed too.
+  mutating func runWithCachedEpochs(
+    ofUser cached: [UInt8]?, _ call: @escaping @Sendable (Epochs) -> RedisCall,
+    along others: [RedisCall], then next: @escaping Then<(ScriptAnswer, [RESPValue])>
+  ) -> SessionStep {
+    let guess = Epochs(
+      user: flow.epochs.user, ofUser: flow.epochs.ofUser ?? cached, global: flow.epochs.global)
+    return readEpochsIfNeeded(of: guess.user, along: others + [call(guess)]) { work, replies in
+      let rest = Array(replies.dropLast())
+      guard work.flow.epochs.isSame(as: guess),
+        let answer = replies.last.flatMap(ScriptAnswer.init),
+        answer.word != .epoch, answer.word != .wait
+      else { return work.runWithEpochs(call) { next(&$0, ($1, rest)) } }
+      return next(&work, (answer, rest))
+    }
+  }
+
   private mutating func runWithEpochs(
     _ call: @escaping @Sendable (Epochs) -> RedisCall, tries: Int,
     then next: @escaping Then<ScriptAnswer>
@@ -165,12 +177,5 @@ extension Procedure {
         }
       }
     }
-  }
-
-  /// Updates `sessions:active` if a script has slid the expiry.
-  func activating(_ stored: [UInt8], after answer: ScriptAnswer) -> [RedisCall] {
-    guard let times = answer.rest.last?.elements?.compactMap(\.clampedInteger), times.count == 2
-    else { return [] }
-    return [context.prolonging(stored, at: times[0], until: times[1])]
   }
 }

@@ -78,7 +78,7 @@ extension Procedure {
   }
 
   /// Removes an id from the user's index unless it leads to one of that user's sessions.
-  private mutating func cancelReservation(
+  mutating func cancelReservation(
     of stored: [UInt8], for user: [UInt8], then next: @escaping Next
   ) -> SessionStep {
     let member = IndexMember.session(stored)

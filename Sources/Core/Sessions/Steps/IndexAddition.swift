@@ -11,6 +11,9 @@ struct IndexAddition: Sendable {
   fileprivate static let waitsMax = 6
   /// Retries without a pause, which would last until the worker's next tick.
   fileprivate static let quickWaitsMax = 3
+  /// How long a pruned index counts as having no expired entry, if no TTL ends sooner. This bounds
+  /// how long a session counts toward `sessions.perUserMax` if it later gets a shorter TTL.
+  fileprivate static let prunedMillisecondsMax: Int64 = 60_000
 
   var user: [UInt8]
   let member: [UInt8]
@@ -159,7 +162,9 @@ extension Procedure {
       let count = page.count - Int64(foreign + others.count { !$0.isLive })
       let excess = count + 1 - addition.room(work.context.configuration)
       // Expired entries beyond this page must not cost a live session its place.
-      if excess > 0, page.count > Fragment.pageEntries, !addition.isPruned {
+      let isPruned =
+        addition.isPruned || work.flow.nowMilliseconds < work.flow.prunedUntilMilliseconds
+      if excess > 0, page.count > Fragment.pageEntries, !isPruned {
         return work.pruneAndAdd(again, then: next)
       }
       return work.dropDead(others, of: addition.user) { work in
@@ -180,6 +185,9 @@ extension Procedure {
     -> SessionStep
   {
     scanSessions(of: addition.user, prunes: true) { work, tally in
+      work.flow.prunedUntilMilliseconds = min(
+        tally.firstExpiryMilliseconds,
+        work.flow.nowMilliseconds + IndexAddition.prunedMillisecondsMax)
       var again = addition
       (again.isPruned, again.skipsAttached) = (true, tally.hasAttached)
       return work.addToIndex(again, then: next)
@@ -221,26 +229,6 @@ extension Procedure {
       return addToIndex(again, then: next)
     }
     return pause(milliseconds: 20) { [again] work in work.addToIndex(again, then: next) }
-  }
-
-  /// Reads the epoch of a user who logs in, and creates it if there is none.
-  ///
-  /// - Parameter isUrgent: Whether to create it even at `maxmemory`.
-  /// - Parameter others: Calls that need not wait for the epoch.
-  mutating func ensureEpoch(
-    of user: [UInt8], candidate: [UInt8], lifeMilliseconds: Int64, isUrgent: Bool,
-    along others: [RedisCall] = [], then next: @escaping Then<[UInt8]>
-  ) -> SessionStep {
-    let call = RedisCall(
-      UserScript.epoch, [keys.epoch(ofUser: user)],
-      [candidate, bytes(max(1, lifeMilliseconds)), flag(isUrgent)], .background)
-    return readEpochs(of: nil, along: [call] + others) { work, replies in
-      guard let stored = ScriptAnswer(replies[0])?.bytes(0) else { return .unexpected }
-      let epoch = work.context.pendingEpochs.resolve(stored, of: user)
-      (work.flow.epochs.user, work.flow.epochs.ofUser) = (user, epoch)
-      work.flow.epochs.storedOfUser = stored
-      return next(&work, epoch)
-    }
   }
 }
 

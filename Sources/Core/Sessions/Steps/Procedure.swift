@@ -32,6 +32,10 @@ struct Flow<Work>: Sendable {
   /// Repeats the revocations in progress before a restart, which would not find those sessions
   /// again.
   var revokeAgain: Then<Next>?
+  /// The entry of `sessions:active` that the caller writes after the reply.
+  var activation: Activation?
+  /// See ``SessionHints/prunedUntilMilliseconds(of:)``, for the user who logs in.
+  var prunedUntilMilliseconds = Int64.min
   /// Calls that remove the index entries of deleted keys, once replicas have the deletions.
   var postponedRemovals: [RedisCall] = []
   /// Whether the command restarts after a failover.
@@ -60,6 +64,7 @@ extension Procedure {
   var context: SessionContext { flow.context }
   var keys: SessionKeys { flow.context.keys }
   var logouts: [PendingRevocation] { flow.revoked.revocations(context) }
+  var activation: Activation? { flow.activation }
 
   /// Pipelines calls. An optional call that fails gets a null reply.
   mutating func send(_ calls: [RedisCall], then next: @escaping Then<[RESPValue]>) -> SessionStep {
@@ -84,15 +89,16 @@ extension Procedure {
   }
 
   /// Passes whether a replica has all writes so far.
-  mutating func confirm(then next: @escaping Then<Bool>) -> SessionStep {
+  mutating func confirm(coversReads: Bool = true, then next: @escaping Then<Bool>) -> SessionStep {
     flow.next = { work, replies in next(&work, replies == [.boolean(true)]) }
-    return .confirm(timeoutMilliseconds: context.configuration.confirmationMilliseconds)
+    return .confirm(
+      timeoutMilliseconds: context.configuration.confirmationMilliseconds, coversReads: coversReads)
   }
 
   /// In a cluster, waits for replicas first, so that a failover cannot keep the next step's write
   /// and lose an earlier one on another shard. A replica that is down only causes a delay.
   mutating func afterReplication(then next: @escaping Next) -> SessionStep {
-    keys.isCluster ? confirm { work, _ in next(&work) } : next(&self)
+    keys.isCluster ? confirm(coversReads: false) { work, _ in next(&work) } : next(&self)
   }
 
   /// Replies to the client after these calls, even if they fail.

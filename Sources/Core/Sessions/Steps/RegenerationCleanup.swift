@@ -44,3 +44,14 @@ struct RegenerationCleanup: Procedure {
     }
   }
 }
+
+/// Removes the index entry of a regeneration that ended before it wrote a copy.
+struct ReservationCleanup: Procedure {
+  var flow: Flow<Self>
+  let new: [UInt8]
+  let user: [UInt8]
+
+  mutating func begin() -> SessionStep {
+    cancelReservation(of: new, for: user) { _ in .reply(.value(.null)) }
+  }
+}

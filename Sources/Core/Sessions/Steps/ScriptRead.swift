@@ -24,12 +24,12 @@ extension SessionContext {
 extension Procedure {
   /// The index updates after a script has read a session. The reply may reveal a new id that an
   /// interrupted regeneration did not index.
-  func upkeep(of target: SessionTarget, after answer: ScriptAnswer, isFenced: Bool) -> [RedisCall] {
-    let calls = activating(target.stored, after: answer)
-    guard !isFenced, let previous = target.previous, let user = flow.epochs.user else {
-      return calls
-    }
-    return calls + [context.renaming(previous, to: target.stored, of: user, mayWait: false)]
+  mutating func upkeep(of target: SessionTarget, after answer: ScriptAnswer, isFenced: Bool)
+    -> [RedisCall]
+  {
+    flow.activation = Activation(target.stored, after: answer)
+    guard !isFenced, let previous = target.previous, let user = flow.epochs.user else { return [] }
+    return [context.renaming(previous, to: target.stored, of: user, mayWait: false)]
   }
 }
 

@@ -53,6 +53,7 @@ struct EntryStatus: Sendable {
   }
   var createdMilliseconds: Int64 { details.first?.clampedInteger ?? 0 }
   var seenMilliseconds: Int64 { details.dropFirst().first?.clampedInteger ?? 0 }
+  var ttlMilliseconds: Int64 { details.dropFirst(2).first?.clampedInteger ?? 0 }
 
   init(_ entry: IndexEntry, _ reply: RESPValue) {
     self.entry = entry
@@ -88,6 +89,8 @@ struct IndexTally: Sendable {
   var count: Int64 = 0
   /// The most recent use of any live session.
   var seenMilliseconds: Int64 = 0
+  /// When the first live session expires unless it is used, by the daemon's clock.
+  var firstExpiryMilliseconds = Int64.max
   /// Whether the index contains attached keys, as in key format 1.
   var hasAttached = false
   fileprivate var pages = 0
@@ -107,7 +110,7 @@ extension Procedure {
   /// Bounds a scan, whatever Redis returns.
   static var pagesMax: Int { 100_000 }
 
-  /// Reads the status of each entry. `withDetails` adds the TTL, address and `META`.
+  /// Reads the status of each entry. `withDetails` adds the address and `META`.
   mutating func examine(
     _ entries: [IndexEntry], of user: [UInt8], withDetails: Bool = false, tries: Int = 1,
     then next: @escaping Then<[EntryStatus]>
@@ -266,11 +269,14 @@ extension Procedure {
       let entries = IndexEntry.all(in: parts[1])
       let hasAttached = tally.hasAttached || entries.contains { $0.attached != nil }
       let sessions = entries.filter { $0.stored != nil }
+      let began = work.flow.nowMilliseconds
       return work.examineWithSuccessors(sessions, of: user) { work, statuses in
         let live = statuses.filter(\.isLive)
+        let expiries = live.map { began.addingClamped($0.ttlMilliseconds) }
         let tally = IndexTally(
           count: tally.count + Int64(live.count),
           seenMilliseconds: live.map(\.seenMilliseconds).reduce(tally.seenMilliseconds, max),
+          firstExpiryMilliseconds: expiries.reduce(tally.firstExpiryMilliseconds, min),
           hasAttached: hasAttached, pages: tally.pages + 1)
         let nextPage: Next = { work in
           work.scanSessions(

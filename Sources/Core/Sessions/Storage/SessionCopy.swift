@@ -12,6 +12,8 @@ struct SessionCopy: Sendable {
   let user: [UInt8]?
   let absoluteMilliseconds: Int64
   let expiryMilliseconds: Int64
+  let idleMilliseconds: Int64
+  let version: Int64
   /// How long the old id leads to the new one.
   var graceMilliseconds: Int64
   /// The lock's value and TTL. The value is empty if there is no lock.
@@ -22,7 +24,7 @@ struct SessionCopy: Sendable {
   /// Parses the reply of ``RegenerationScript/read``. Returns nil if it is malformed.
   init?(_ answer: ScriptAnswer, _ request: SessionRegenerate.Request) {
     guard let now = answer.integer(0), let stamp = answer.bytes(1),
-      let found = answer[2].dictionary, let version = answer.integer(3),
+      let found = answer[2].dictionary, let formerVersion = answer.integer(3),
       let formerIdle = answer.integer(4), let formerAbsolute = answer.integer(5),
       let formerLife = answer.integer(6), let lockLeft = answer.integer(8)
     else { return nil }
@@ -36,6 +38,7 @@ struct SessionCopy: Sendable {
     graceMilliseconds = isNewUser ? 0 : request.graceMilliseconds
     let life = options.absoluteSeconds.map { $0 * 1000 } ?? (isNewUser ? formerLife : nil)
     let idle = options.idleSeconds.map { $0 * 1000 } ?? formerIdle
+    (idleMilliseconds, version) = (idle, formerVersion + (request.data == nil ? 0 : 1))
     absoluteMilliseconds = life.map { now.addingClamped($0) } ?? formerAbsolute
     expiryMilliseconds = min(now.addingClamped(idle), absoluteMilliseconds)
     (lock, lockMilliseconds) = (lockLeft > 0 ? answer.bytes(7) ?? [] : [], lockLeft)
@@ -48,12 +51,21 @@ struct SessionCopy: Sendable {
     for (name, value) in options.fields { fields[name] = value }
     if let data = request.data {
       (fields["data"], fields["size"]) = (data.bytes, data.expandedBytes.map { bytes($0) })
-      fields["version"] = SessionSet.text(of: version + 1, isCompressed: data.expandedBytes != nil)
+      fields["version"] = SessionSet.text(of: version, isCompressed: data.expandedBytes != nil)
     }
   }
 
   /// The session's user, unless it has none or the regeneration changes it.
   var keptUser: [UInt8]? { user == formerUser ? user : nil }
+
+  var lifeMilliseconds: Int64 { absoluteMilliseconds - nowMilliseconds }
+  var epoch: [UInt8]? { fields["epoch"] }
+  var globalEpoch: [UInt8]? { fields["all"] }
+
+  var data: StoredData {
+    let size = fields["size"].flatMap { RESPValue.bulk($0).clampedInteger }
+    return StoredData(bytes: fields["data"] ?? [], expandedBytes: size.map { Int($0) })
+  }
 
   /// When the copied lock expires.
   var lockEndsMilliseconds: Int64 { nowMilliseconds.addingClamped(lockMilliseconds) }
