@@ -153,6 +153,15 @@ import Testing
     #expect(timeline.kind == .outage && timeline.evidence.contains("was stalled"))
   }
 
+  @Test func adviceOnADeadMasterPutsTheFailoverBeforeItsStart() throws {
+    var driver = Driver.withReplicas { $0.whenImpossible = .wait }
+    driver.nodes[Driver.a] = .dead
+    driver.report(.closed)
+    for number in 1...3 { driver.poll(number, names: Driver.a, flags: .subjectivelyDown) }
+    let advice = try #require(driver.tracker.status.outageAdvice)
+    #expect(advice.hasPrefix("If a replica can take over, wait") && advice.contains("has no guard"))
+  }
+
   @Test func unreachableSentinelsAreNotReportedAsDead() {
     let silence = "\(TrackerNote.quorumLost(alive: 0, needed: 2))"
     #expect(silence.contains("no sentinel is reachable") && silence.contains("may not be possible"))

@@ -92,7 +92,7 @@ extension Doctor {
         "after a crash, requests wait at least \(timeout.milliseconds) ms for "
           + "\(timeout.isCluster ? "the cluster" : "Sentinel") to react",
         "\(turnOn(.fastFailover)) to skip this delay.\(raise ?? "") See "
-          + "guides/fast-failover.md in the manual.")
+          + "guides/failover.md in the manual.")
     ]
   }
 
@@ -107,7 +107,7 @@ extension Doctor {
         .advice, "repoint-off", deployment,
         "min-replicas-to-write adds a second or more to each fast failover and switchover",
         "\(turnOn(.repointing)), and allow +replicaof for Holdfast's user. See "
-          + "guides/fast-failover.md in the manual.")
+          + "guides/failover.md in the manual.")
     ]
   }
 
@@ -120,7 +120,7 @@ extension Doctor {
       Finding(
         .advice, "host-loss-off", deployment,
         "if the master's host is lost, requests wait for \(timeout.name)",
-        "\(turnOn(.hostLoss)) on every host. See guides/host-loss.md in the manual.")
+        "\(turnOn(.hostLoss)) on every host. See guides/failover.md in the manual.")
     ]
   }
 

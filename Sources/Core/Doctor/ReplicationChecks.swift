@@ -52,7 +52,7 @@ extension Doctor {
         return Finding(
           .warning, "node-unreachable", node.address, "its guard is waiting to start Redis",
           "Start the shard's other hosts. The journal of the node's unit gives the reason for the "
-            + "wait. See guides/cold-start.md in the manual.")
+            + "wait. See guides/guard.md in the manual.")
       }
       let risk =
         if facts.masterName == nil {

@@ -60,10 +60,12 @@ extension TrackerStatus {
     case nil: return nil
     case .silentNodes:
       let unit: String = cluster == nil ? "redis-server" : "redis-server@PORT"
-      return "Start the servers that are down. If a node does not start, its guard may be holding "
+      return "If a replica can take over, wait for that before you start a master that has no "
+        + "guard, because its older data would replace the replicas'. Otherwise, "
+        + "start the servers that are down. If a node does not start, its guard may be holding "
         + "it back: `journalctl -u \(unit)` on its host shows why. If the wait does not end, "
         + "create the file holdfast-force-start in the data directory of the node with the newest "
-        + "data; writes that it lacks are then lost. See guides/cold-start.md."
+        + "data; writes that it lacks are then lost. See guides/guard.md."
     case .heldMaster(let replica, let name):
       return
         "If no failover comes, send `SENTINEL FAILOVER \(name)` to one sentinel. If it answers "

@@ -280,7 +280,7 @@ extension KeyTable {
         + "replace a master that restarts with older data or cannot save to disk.",
       details:
         "It helps if `down-after-milliseconds` is 3000 or more. An ACL user on the sentinels "
-        + "needs `+sentinel|failover`. See guides/fast-failover.md in the manual."
+        + "needs `+sentinel|failover`. See guides/failover.md in the manual."
     ),
     Field(
       "hostLossMilliseconds", \.hostLossMilliseconds, .milliseconds(0...60_000),
@@ -289,7 +289,7 @@ extension KeyTable {
       details:
         "600 is recommended, and is the minimum. It requires `fastFailover`, and an ACL user on "
         + "the nodes needs `+client|list` and `+client|kill`. Use the same value on every host. "
-        + "See guides/host-loss.md in the manual."
+        + "See guides/failover.md in the manual."
     ),
     Field(
       "sessionLeaseMilliseconds", \.gateway.proxy.sessionLeaseMilliseconds,
@@ -299,7 +299,7 @@ extension KeyTable {
       details:
         "The default is the recommended timeout of the servers. A value below twice "
         + "`hostLossMilliseconds` is raised to that. Logouts and plain reads continue. See "
-        + "guides/host-loss.md in the manual."
+        + "guides/failover.md in the manual."
     ),
     Field(
       "avoidSlowNodes", \.avoidsSlowNodes, .flag,
@@ -307,7 +307,7 @@ extension KeyTable {
         + "slow master.",
       details:
         "Upgrade every daemon and guard first, and use the same value on every host. Slow nodes "
-        + "are reported without it too. See guides/slow-nodes.md in the manual."
+        + "are reported without it too. See guides/failover.md in the manual."
     ),
     Field(
       "repointReplicas", \.repointsReplicas, .flag,
@@ -315,7 +315,7 @@ extension KeyTable {
       details:
         "This removes about a second in which `min-replicas-to-write` rejects writes. It needs an "
         + "early cutover, and an ACL user on the nodes needs `+replicaof`. See "
-        + "guides/fast-failover.md in the manual."
+        + "guides/failover.md in the manual."
     ),
     Field(
       "safeRestarts", \.hasSafeRestarts, .flag,

@@ -155,7 +155,7 @@ extension ClusterTracker {
       if let (alive, needed) = input.quorum(probes), alive < needed {
         return "more masters to recover (this host reaches \(alive), and a failover needs "
           + "\(needed)); if their hosts are powered off, an operator can send CLUSTER FAILOVER "
-          + "TAKEOVER, as guides/cold-start.md describes"
+          + "TAKEOVER, as guides/guard.md describes"
       }
       let alternative =
         shard.promotableCount == 0

@@ -5,7 +5,7 @@ import Glibc
 extension NodeFile {
   private static let stateRepair =
     "Once its shard has another master, rename that file and the data files, and add the node as "
-    + "a new replica. See guides/cold-start.md."
+    + "a new replica. See guides/guard.md."
 
   /// Describes the problem and its repair if a node that has run before has data but no state.
   func lostClusterState(despite disk: DiskState) -> String? {

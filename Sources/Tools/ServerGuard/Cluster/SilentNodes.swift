@@ -39,6 +39,6 @@ struct SilentNodes {
     let names = masters.compactMap(\.address).distinct.map(\.description).joined(separator: ", ")
     return
       "most masters do not answer (\(names)), and may be holding their own elections; if their "
-      + "hosts are powered off, send CLUSTER FAILOVER TAKEOVER to \(replica) (guides/cold-start.md)"
+      + "hosts are powered off, send CLUSTER FAILOVER TAKEOVER to \(replica) (guides/guard.md)"
   }
 }

@@ -15,7 +15,7 @@ extension DataFiles {
     return
       "\(keptDirectory) holds \(size(bytes: Int64(bytes))) of old data, kept \(age) ago. It can "
       + "include sessions and keys that were deleted since. Delete it unless you need to recover "
-      + "writes; see guides/cold-start.md."
+      + "writes; see guides/guard.md."
   }
 
   /// Makes hard links to the files, which a full resync leaves intact, and returns their directory.

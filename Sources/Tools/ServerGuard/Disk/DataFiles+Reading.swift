@@ -29,7 +29,7 @@ extension DataFiles {
         + "discards all writes after the damage"
       : "restore a backup"
     return "Once another node is the master, rename \(moved), so that this node copies its data. "
-      + "If no other node has the data, \(rescue). See guides/cold-start.md."
+      + "If no other node has the data, \(rescue). See guides/guard.md."
   }
 
   /// Reads the commands since the last rewrite or, if they have no time mark, the snapshot.

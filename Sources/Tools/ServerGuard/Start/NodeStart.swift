@@ -212,7 +212,7 @@ final class NodeStart {
     do {
       warn(
         "Keeping the current data files in \(try files.keep()), in place of any earlier ones. "
-          + "If the master lacks writes, see guides/cold-start.md.")
+          + "If the master lacks writes, see guides/guard.md.")
     } catch {
       warn("\(error)")
     }

@@ -56,7 +56,7 @@ struct Census {
     return .wait(
       answers.isEmpty
         ? "no other server answers, and a replacement can only join a running deployment"
-        : "a master is missing, and no failover has replaced it (see guides/cold-start.md)")
+        : "a master is missing, and no failover has replaced it (see guides/guard.md)")
   }
 
   /// Why the files cannot be meant for the servers at their addresses. Sentinels do not count,
