@@ -31,7 +31,7 @@ package struct SessionConfiguration: Sendable, Equatable {
   /// Data of this size or more is compressed.
   package var compressionBytesMin = 1024
   /// The zlib compression level: 1 is fastest, 9 smallest.
-  package var compressionLevel = 6
+  package var compressionLevel = 1
   /// The keys that encrypt data in Redis.
   package var encryptionKeys = EncryptionKeys()
   /// Maximum size of the data before compression.
