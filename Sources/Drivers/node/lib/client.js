@@ -44,10 +44,14 @@ function fields(reply, names) {
  * @param {Options} options
  */
 function words(options) {
-  return Object.entries(options).flatMap(([name, value]) => {
-    if (value === undefined || value === false) return [];
-    return value === true ? [name.toUpperCase()] : [name.toUpperCase(), value].flat();
-  });
+  /** @type {Array<string | number>} */
+  const result = [];
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined || value === false) continue;
+    result.push(name.toUpperCase());
+    if (value !== true) result.push(...(Array.isArray(value) ? value : [value]));
+  }
+  return result;
 }
 
 /** The SESSION.* commands. */

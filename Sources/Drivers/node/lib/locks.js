@@ -17,7 +17,8 @@ const POLL_MILLISECONDS = 20;
 const CHANNELS_MAX = 512;
 const IS_TAKEN = /^LOCKBUSY (the lock is held|another request has the turn)/;
 
-const newNonce = () => crypto.randomBytes(16).toString('hex');
+// randomUUID draws its entropy in batches, which makes it much cheaper than randomBytes.
+const newNonce = () => crypto.randomUUID().replaceAll('-', '');
 
 /** Takes and releases locks and turns, and saves under them. The daemon does the waiting. */
 class Locks {
