@@ -10,6 +10,7 @@ require 'stringio'
 STOCK = ENV.fetch('APP_STORE') == 'stock'
 ADDRESS = ENV.fetch('APP_ADDRESS')
 CARTS = JSON.parse(File.read(ENV.fetch('APP_CARTS')))
+PAGES = %w[guest save login read].freeze
 THREADS = 32
 Thread.abort_on_exception = true
 
@@ -43,7 +44,8 @@ def rails_app
   require 'rails'
   require 'action_controller/railtie'
   require STOCK ? 'redis-actionpack' : 'holdfast/sessions'
-  Object.const_set(:ShopController, Class.new(ActionController::Base) { def page = render(plain: page_body(request)) })
+  controller = Object.const_set(:ShopController, Class.new(ActionController::Base))
+  PAGES.each { |page| controller.define_method(page) { render plain: page_body(request) } }
   app = Object.const_set(:Shop, Class.new(Rails::Application))
   app.configure do
     config.eager_load = config.cache_classes = true
@@ -51,7 +53,7 @@ def rails_app
     config.logger = Logger.new($stderr)
     config.log_level = :error
     config.session_store(STOCK ? :redis_store : :holdfast, key: '_shop_session', **store_options)
-    routes.append { %w[guest save login read].each { |page| get page, to: 'shop#page' } }
+    routes.append { PAGES.each { |page| get page, to: "shop##{page}" } }
   end
   app.initialize!
 end
