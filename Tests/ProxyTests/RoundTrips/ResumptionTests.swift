@@ -42,4 +42,33 @@ import Testing
       }
     }
   }
+
+  /// One connection carries the commands of many sessions, and each read sees the write before it.
+  @Test(arguments: SteppedHost.Mode.allCases, TestRun.seeds(1...6))
+  func aPipelineKeepsEachSessionsOrder(mode: SteppedHost.Mode, seed: UInt64) async throws {
+    try await SteppedHost.with(mode) { host in
+      var random = SeededGenerator(seed: seed)
+      let ids = (0..<6).map { "the-pipelined-session-\($0)" }
+      for id in ids { host.call("SESSION.CREATE 0 ID \(id)") }
+      var (values, expected) = (ids.map { _ in "0" }, [String?]())
+      let client = host.rig.connect()
+      for step in 1...40 {
+        let index = Int.random(in: ids.indices, using: &random)
+        let isWrite = Bool.random(using: &random)
+        if isWrite { values[index] = "\(step)" }
+        host.rig.push(
+          client, isWrite ? "SESSION.SET \(ids[index]) \(step)" : "SESSION.GET \(ids[index])")
+        expected.append(isWrite ? nil : values[index])
+      }
+      for _ in 0..<Int.random(in: 1...20, using: &random) { host.step() }
+      let shard = Int.random(in: host.shards.indices, using: &random)
+      host.loseMasters([shard])
+      host.pass(milliseconds: 100)
+      host.failOver([shard])
+      host.pass(milliseconds: 2000)
+      let replies = client.values()
+      #expect(replies.map { $0.elements?.first?.text } == expected, "seed \(seed)")
+      #expect(replies.allSatisfy { !FakeClient.text($0).hasPrefix("-") }, "seed \(seed)")
+    }
+  }
 }

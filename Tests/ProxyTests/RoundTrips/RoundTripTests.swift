@@ -73,6 +73,22 @@ import Testing
     }
   }
 
+  @Test(arguments: SteppedHost.Mode.allCases)
+  func readsOfDifferentSessionsShareARoundTrip(mode: SteppedHost.Mode) async throws {
+    try await SteppedHost.with(mode) { host in
+      let ids = (0..<8).map { "the-session-of-visitor-\($0)" }
+      for id in ids { host.call("SESSION.CREATE \(id) ID \(id)") }
+      let client = host.rig.connect()
+      for id in ids { host.rig.push(client, "SESSION.GET \(id)") }
+      host.rig.push(client, "SESSION.SET \(ids[0]) later")
+      host.rig.push(client, "SESSION.GET \(ids[0])")
+      host.step()
+      #expect(client.values().map { $0.elements?.first?.text } == ids)
+      host.pass(milliseconds: 100)
+      #expect(client.values().map { $0.elements?.first ?? $0 } == [.integer(2), .text("later")])
+    }
+  }
+
   private static func run(on host: SteppedHost, name: String) throws -> [Int] {
     var words = ["U": name]
     for id in ["A", "B", "C", "D"] { words[id] = "the-\(name)-session-\(id)" }

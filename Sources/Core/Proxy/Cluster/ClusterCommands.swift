@@ -51,6 +51,11 @@ struct ClusterCommands: WorkerComponent {
     case .local(.wait): return forwardWait(client, arguments)
     case .local(.select): return select(client, arguments) ?? bindToHome(client)
     case .local: return bindToHome(client)
+    // The session runner decides what may follow other session commands.
+    case .session
+    where !client.sessionRuns.isEmpty && client.sessionRuns.count == client.order.outstanding
+      && client.upstream.isUsable:
+      return nil
     case .session, .pinnedOnly: return client.order.isSettled ? bindToHome(client) : .wait(.settle)
     case .pinned(let reason):
       return client.order.isSettled ? pin(client, reason, index, arguments) : .wait(.settle)

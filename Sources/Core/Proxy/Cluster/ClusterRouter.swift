@@ -64,8 +64,6 @@ final class ClusterRouter: WorkerComponent {
     client.upstream.held.setDurability(client, .async)
     client.upstream = upstream
     upstream.unbindLink(of: client)
-    // Otherwise the client would wait on this shard for a link of the other one.
-    client.sessionLink = nil
     upstream.setDurability(client, durability)
   }
 

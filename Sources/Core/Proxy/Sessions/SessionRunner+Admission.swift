@@ -59,12 +59,10 @@ extension SessionRunner {
   ) -> Disposition {
     let (upstream, arguments) = (route(client), request.arguments)
     let link = upstream.sessionLink(of: client)
-    // On another link the command might overtake what was sent before it.
-    let isThere = link != nil && (client.sessionLink === link || client.link === link)
     let scope = SessionScope(kind, arguments)
-    let mayFollow =
-      isThere && client.dedicatedLink == nil && isApart(scope, from: client.sessionRuns)
-    guard client.order.isSettled || mayFollow else { return .wait(.settle) }
+    guard client.order.isSettled || mayFollow(scope, of: client, on: link) else {
+      return .wait(.settle)
+    }
     guard !upstream.mayStillExecute(client) else { return upstream.awaitMaster(client) }
     guard context.hasRoom(client, 0) else { return .wait(.inFlight) }
     var operation: SessionOperation
@@ -158,9 +156,17 @@ extension SessionRunner {
     return .wait(.retry)
   }
 
-  /// Whether a command may be pipelined after these, each of which may need a further call.
-  private func isApart(_ scope: SessionScope?, from runs: SessionRuns) -> Bool {
+  /// Whether a command may be pipelined after the client's unanswered ones.
+  private func mayFollow(_ scope: SessionScope?, of client: Client, on link: Link?) -> Bool {
+    let runs = client.sessionRuns
+    // On another link, or on a cluster's lanes, it might overtake a plain command.
+    let isInOrder =
+      clusterCalls == nil
+      ? link != nil && (client.sessionLink === link || client.link === link)
+      : client.order.outstanding == runs.count
+    guard isInOrder, client.dedicatedLink == nil else { return false }
     if runs.isEmpty { return true }
+    // Each session command may need a further call.
     guard let scope else { return false }
     return runs.all.allSatisfy { !$0.hasUnsentCall && $0.scope.map(scope.isApart) ?? false }
   }

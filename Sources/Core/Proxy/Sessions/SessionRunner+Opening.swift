@@ -14,7 +14,9 @@ extension SessionRunner {
   )
     -> Disposition
   {
-    if client.sessionLink == nil { client.sessionLink = route(client).sessionLink(of: client) }
+    if clusterCalls == nil, client.sessionLink == nil {
+      client.sessionLink = route(client).sessionLink(of: client)
+    }
     let opening = SessionOpening(
       turn, read: read, backlog.context.keys, at: moment, random: &context.host.random)
     return begin(opening, of: client, arguments: [], scope)
