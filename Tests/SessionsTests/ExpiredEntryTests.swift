@@ -33,9 +33,11 @@ import Testing
     }
   }
 
-  @Test func aSessionThatExpiresAfterThatStillMakesRoom() async throws {
+  /// The brief session is the one that causes the examination, or a later one.
+  @Test(arguments: [150, 152])
+  func aSessionThatExpiresAfterThatStillMakesRoom(count: Int) async throws {
     try await withSessions({ $0.perUserMax = 150 }) { _, runner in
-      for _ in 0..<150 { _ = try runner.create("a", "USER", "u") }
+      for _ in 0..<count { _ = try runner.create("a", "USER", "u") }
       let brief = try runner.sessionKey(runner.create("a", "USER", "u", "IDLE", "1"))
       try runner.eventually("it expires") {
         try runner.redis(bytes("EXISTS"), brief) == .integer(0)

@@ -28,6 +28,26 @@ import Testing
     }
   }
 
+  private struct Killed: Error {}
+
+  /// Drivers take `IDTAKEN` for the success of their first attempt.
+  @Test func aRepeatedCreationCorrectsAGuessedEpoch() async throws {
+    try await withSessions { rig, runner in
+      try runner.run("LOGOUTALL", "*")
+      let (killed, id) = (try rig.connect(), "the-id-of-a-guest")
+      killed.beforeCall = { [unowned killed] _ in
+        if try killed.redis(bytes("EXISTS"), killed.sessionKey(bytes(id))) == .integer(1) {
+          throw Killed()
+        }
+      }
+      #expect(throws: Killed.self) { try killed.run("CREATE", "a", "ID", id) }
+      #expect(try rig.connect().run("CREATE", "other", "ID", id).word == "IDTAKEN")
+      #expect(try rig.connect().run("GET", id).word == "nil")
+      #expect(try rig.connect().run("CREATE", "a", "ID", id).word == "IDTAKEN")
+      #expect(try rig.connect().run("GET", id)["data"] == .text("a"))
+    }
+  }
+
   /// Two hosts change one visitor's session. A third, without a cache, tells what a save must do.
   @Test func aSaveHasTheSameResultWithAnyCache() async throws {
     for seed in TestRun.seeds(1...(TestRun.isFull ? 12 : 3)) {

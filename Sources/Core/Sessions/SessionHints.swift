@@ -118,8 +118,8 @@ package struct SessionHints: Sendable {
     return hints[position]
   }
 
-  /// Until this time, no session in the user's index expires, so a login at `sessions.perUserMax`
-  /// need not examine them all before it evicts one.
+  /// Until this time, none of the user's sessions that this worker has seen expires, so a login at
+  /// `sessions.perUserMax` need not examine them all before it evicts one.
   func prunedUntilMilliseconds(of user: [UInt8]) -> Int64 { prunedUsers[user] ?? .min }
 
   private func position(of stored: [UInt8]) -> Int? {

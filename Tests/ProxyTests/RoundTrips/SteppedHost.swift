@@ -23,19 +23,24 @@ final class SteppedHost {
   private let slots: SlotMap
   private(set) var shards: [SteppedShard] = []
 
-  static func with(_ mode: Mode, _ body: @Sendable (SteppedHost) throws -> Void) async throws {
+  static func with(
+    _ mode: Mode, sessionLeaseMilliseconds: Int64 = 0,
+    _ body: @Sendable (SteppedHost) throws -> Void
+  ) async throws {
     try await Topology.withSingle { topology in
-      let host = SteppedHost(mode, try topology.initialMaster.connectBlocking())
+      let host = SteppedHost(
+        mode, sessionLeaseMilliseconds, try topology.initialMaster.connectBlocking())
       try body(host)
     }
   }
 
-  private init(_ mode: Mode, _ redis: BlockingClient) {
+  private init(_ mode: Mode, _ sessionLeaseMilliseconds: Int64, _ redis: BlockingClient) {
     (self.mode, self.redis) = (mode, redis)
     rig = Rig {
       if mode == .cluster { $0.cluster = ClusterOptions(foldsDatabases: false) }
       $0.durability = .replicated(.inSync, timeoutMilliseconds: 1000)
       ($0.isExactlyOnce, $0.sessions.idStorage) = (true, .plain)
+      $0.sessionLeaseMilliseconds = sessionLeaseMilliseconds
     }
     locks = SimulatedLocks(rig, seed: 1)
     let count = mode == .cluster ? 3 : 1

@@ -21,6 +21,8 @@ final class SteppedShard {
   private var generation: UInt64 = 1
   private var sent: (snapshot: Snapshot, offset: Int)?
   private var replicated: Snapshot = []
+  /// Whether the replicas have stopped acknowledging.
+  var isCutOff = false
 
   init(port: Int, _ redis: BlockingClient, owns: @escaping (_ key: [UInt8]) -> Bool) {
     (self.redis, self.owns) = (redis, owns)
@@ -40,7 +42,7 @@ final class SteppedShard {
 
   /// Completes the round trip to the replicas that the last `WAIT` began.
   func acknowledge(at now: Int64) {
-    if let (snapshot, offset) = sent.take() {
+    if let (snapshot, offset) = sent.take(), !isCutOff {
       replicated = snapshot
       for port in Self.replicaPorts { master.replicas[port] = (offset, now) }
     }

@@ -44,8 +44,9 @@ extension Upstream {
     if case .part(let part) = run.purpose, part.fallback != nil { return false }
     if case .readAhead = run.origin.purpose { return true }
     guard case .client = run.origin.purpose else { return false }
-    // In a cluster, a write of the first step does not excuse that step's other parts.
-    let hasBegun = run.origin.writtenMaster != nil && run.origin.stepCount != 1
-    return run.origin.operation?.command.isRevocation == false && !hasBegun
+    guard run.origin.operation?.command.isRevocation == false else { return false }
+    guard let written = run.origin.writtenMaster else { return true }
+    // In a cluster, a write to one shard says nothing about what a read finds on another.
+    return written.upstream != id && run.call?.isWrite == false
   }
 }

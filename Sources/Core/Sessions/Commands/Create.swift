@@ -117,7 +117,9 @@ struct SessionCreate: Procedure {
     if let madeWith, !options.user.isEmpty, let data {
       let content = freshContent(
         data, version: 1, idleMilliseconds: idleMilliseconds, epoch: madeWith.ofUser)
-      hint = loginHint(new.stored, user: options.user, content, globalEpoch: madeWith.global.value)
+      hint = loginHint(
+        new.stored, user: options.user, content, globalEpoch: madeWith.global.value,
+        ttlMilliseconds: min(idleMilliseconds, lifeMilliseconds))
     }
     if isClockNew { hint?.clock = clock }
     return hint

@@ -131,7 +131,9 @@ struct SessionRegenerate: Procedure {
 
   var learned: SessionHint? {
     guard phase.hasWon, let copy, let user = copy.user else { return flow.epochs.hint }
-    return loginHint(new.stored, user: user, content, globalEpoch: copy.globalEpoch)
+    return loginHint(
+      new.stored, user: user, content, globalEpoch: copy.globalEpoch,
+      ttlMilliseconds: copy.expiryMilliseconds - copy.nowMilliseconds)
   }
 
   mutating func expect(_ hints: SessionHints) {

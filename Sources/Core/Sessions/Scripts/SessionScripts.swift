@@ -19,8 +19,14 @@ enum SessionScript {
       local global, epoch, idle, life, nonce, user = unpack(ARGV, 1, 6)
       local made = now
       if call('EXISTS', key) == 1 then
-        local was = call('HMGET', key, 'made', 'created', 'absolute')
-        if nonce ~= '' and was[1] ~= nonce then return {'TAKEN'} end
+        local was = call('HMGET', key, 'made', 'created', 'absolute', 'version', 'user', 'data')
+        if nonce ~= '' and was[1] ~= nonce then
+          -- A guest's creation is repeated. Its daemon may have died before correcting the epoch.
+          if global ~= '' and was[4] == '001' and not was[5] and was[6] == ARGV[7] then
+            call('HSET', key, 'all', global)
+          end
+          return {'TAKEN'}
+        end
         if not was[3] then return {'OK'} end
         made, life = tonumber(was[2]), was[3] - was[2]
       else

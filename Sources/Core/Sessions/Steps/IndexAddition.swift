@@ -11,9 +11,9 @@ struct IndexAddition: Sendable {
   fileprivate static let waitsMax = 6
   /// Retries without a pause, which would last until the worker's next tick.
   fileprivate static let quickWaitsMax = 3
-  /// How long a pruned index counts as having no expired entry, if no TTL ends sooner. This bounds
-  /// how long a session counts toward `sessions.perUserMax` if it later gets a shorter TTL.
-  fileprivate static let prunedMillisecondsMax: Int64 = 60_000
+  /// How long a pruned index counts as having no expired entry, if no TTL ends sooner. A worker
+  /// cannot know of an even shorter TTL that another one sets meanwhile.
+  fileprivate static let prunedMillisecondsMax: Int64 = 10_000
 
   var user: [UInt8]
   let member: [UInt8]

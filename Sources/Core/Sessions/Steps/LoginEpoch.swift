@@ -38,12 +38,15 @@ extension Procedure {
   ///
   /// - Parameter globalEpoch: The session's own copy. The command may have read a later one since.
   func loginHint(
-    _ stored: [UInt8], user: [UInt8], _ content: SessionHint.Content?, globalEpoch: [UInt8]?
+    _ stored: [UInt8], user: [UInt8], _ content: SessionHint.Content?, globalEpoch: [UInt8]?,
+    ttlMilliseconds: Int64
   ) -> SessionHint? {
     guard var hint = flow.epochs.hint else { return nil }
     (hint.stored, hint.user) = (stored, user)
     if globalEpoch == hint.globalEpoch.value { hint.content = content }
-    hint.prunedUntilMilliseconds = flow.prunedUntilMilliseconds
+    // Half of the TTL allows for the time since the session was written.
+    let expiry = flow.nowMilliseconds + ttlMilliseconds / 2
+    hint.prunedUntilMilliseconds = min(flow.prunedUntilMilliseconds, expiry)
     return hint
   }
 }
