@@ -282,7 +282,8 @@ class Holdfast(SavingInterface):
         return session
 
     def _json_decoder(self) -> json.JSONDecoder | None:
-        is_own = getattr(self.loads, "__func__", None) is Holdfast.loads
+        is_own = (getattr(self.loads, "__func__", None) is Holdfast.loads
+                  and getattr(self.dumps, "__func__", None) is Holdfast.dumps)
         return self._serializer.json_decoder() if is_own else None
 
     def _check_logins(self) -> None:

@@ -3,6 +3,9 @@
 
 Apps change nested values in place, so only a comparison of the whole session finds every change. Pickles serve as
 fingerprints for that, because they tell 1 from True and are several times faster than JSON. They are never loaded.
+
+These shortcuts apply only to the frameworks' own JSON. Another serializer may sign or encrypt with a key that has been
+replaced since the last save, so it encodes the whole session each time.
 """
 from __future__ import annotations
 
@@ -33,6 +36,8 @@ class Baseline:
     def __init__(self, data_format: DataFormat, encoded: bytes = b"") -> None:
         #: The base for a merge, which the daemon compares as text with the latest result of `encode`.
         self.encoded = encoded
+        #: Whether the stored text of unchanged data can stand in for what the serializer would write now.
+        self.is_reusable = False
         self._format = data_format
         # The data that was read. Its unchanged members keep their text.
         self._original = encoded
@@ -45,10 +50,15 @@ class Baseline:
     @classmethod
     def read(cls, data_format: DataFormat, encoded: bytes) -> tuple[Data, Baseline] | None:
         """Decodes stored data. Returns None if it is unreadable."""
-        data, spans = _split(encoded, data_format.json_decoder()) or (data_format.decode(encoded), {})
+        decoder = data_format.json_decoder()
+        data, spans = _split(encoded, decoder) or (data_format.decode(encoded), {})
         if data is None:
             return None
+        if decoder is None:
+            # The base gets the new signatures too, so that a merge does not count them as changes.
+            return data, cls(data_format, data_format.dumps(data))
         baseline = cls(data_format, encoded)
+        baseline.is_reusable = True
         baseline._members = {key: _Member(_fingerprint(data[key]), span) for key, span in spans.items()}
         baseline._is_comparable = bool(spans)
         fingerprints = [(key, member.fingerprint) for key, member in baseline._members.items()]
@@ -57,6 +67,8 @@ class Baseline:
 
     def encode(self, data: Data) -> bytes:
         """Returns the data's encoding. It equals `encoded` if the data is unchanged."""
+        if not self.is_reusable:
+            return self._format.dumps(data)
         by_key = {key: _fingerprint(value) for key, value in data.items()} if self._members else {}
         fingerprint = list(by_key.items()) or _fingerprint(dict(data))
         if fingerprint != self._latest[0]:

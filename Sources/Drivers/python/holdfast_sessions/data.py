@@ -49,7 +49,7 @@ class DataFormat:
     # A key that the framework sets only at a login.
     login_key: str | None = None
     guest_ids: Sequence[object] | None = None
-    # Returns a decoder that parses each value as `loads` does, if there is one.
+    # Returns a decoder that parses each value as `loads` does, if `dumps` and `loads` are the framework's own JSON.
     json_decoder: Callable[[], json.JSONDecoder | None] = lambda: None
 
     def decode(self, encoded: bytes) -> Data | None:

@@ -35,6 +35,7 @@ class Serializer(TaggedJSONSerializer):
         return decoder.decode(value) if (decoder := self.json_decoder()) else super().loads(value)
 
     def json_decoder(self) -> json.JSONDecoder | None:
-        """Returns None if the app's JSON provider has its own parser."""
-        is_default = not flask.has_app_context() or type(flask.current_app.json).loads is DefaultJSONProvider.loads
+        """Returns None if the app's JSON provider has its own parser or encoder."""
+        provider = type(flask.current_app.json) if flask.has_app_context() else DefaultJSONProvider
+        is_default = provider.loads is DefaultJSONProvider.loads and provider.dumps is DefaultJSONProvider.dumps
         return self._decoder if is_default else None

@@ -131,9 +131,11 @@ class SessionWriter(SessionReader):
 
     def _write(self, encoded: bytes) -> Operation[None]:
         holder, policy, arguments = self._holder, self.policy, ["NONCE", secrets.token_hex(16)]
-        # Code without a request of its own may be running under the lock that it would wait for.
-        # A login has replaced the id that the lock's holder could save to.
-        if self._is_checked and (holder or policy.route) and not self.next_id:
+        # Code without a request of its own must not wait, because it may be running under the lock itself.
+        is_in_request = bool(holder or policy.route)
+        # A pending login need not wait, because it has replaced the id to which the lock's holder could save.
+        is_logging_in = self.next_id is not None
+        if self._is_checked and is_in_request and not is_logging_in:
             arguments += ["WAIT", str(min(policy.wait, policy.patience))]
         ends = holder is self.lock and self.is_last_save and self._is_checked
         if holder and holder.token and self._is_checked:
@@ -191,8 +193,8 @@ class SessionWriter(SessionReader):
         """Changes the id, the data and the user in one step. Returns False if the session is gone."""
         for _ in range(MERGES_MAX):
             encoded = self._base.encode(data)
-            is_changed = encoded != self._base.encoded
-            change = ("VERSION", self._version, *("DATA", encoded) * is_changed, "USER", user)
+            needs_data = encoded != self._base.encoded or not self._base.is_reusable
+            change = ("VERSION", self._version, *("DATA", encoded) * needs_data, "USER", user)
             try:
                 if not (yield from self._change_id(new_id, *change, *arguments)):
                     return False
@@ -200,7 +202,7 @@ class SessionWriter(SessionReader):
                 if error_code(error) != "CONFLICT":
                     raise
             else:
-                self._version, self.user = self._version + is_changed, user
+                self._version, self.user = self._version + needs_data, user
                 self._note_stored(data, encoded)
                 return True
             # No other request knows a new id, so a stream of writes cannot starve the next attempt.

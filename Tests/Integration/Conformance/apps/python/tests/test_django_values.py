@@ -3,13 +3,16 @@
 import datetime
 import decimal
 import json
+import random
 import unittest
 import uuid
 
+import django
 import support
+from django.contrib import auth
 from django.test import override_settings
 from django.utils.safestring import mark_safe
-from django_site import Browser
+from django_site import Browser, new_user
 
 from holdfast_django import SessionStore
 
@@ -19,6 +22,13 @@ VALUES = {
     "pair": (1, [2]), "tags": {"a"}, "raw": b"\xff", "limit": float("inf"), "html": mark_safe("<b>"),
     "deep": [{"at": datetime.timedelta(1)}], 0: "zero", "0": "text", "plain": {"items": [1, 1.5, None, True, "é"]},
 }
+
+
+class Item:
+    """Has no hash of its own, so each copy of a set of items has another order."""
+
+    def __init__(self, number):
+        self.number = number
 
 
 def typed(session):
@@ -78,3 +88,49 @@ class PickleTests(unittest.TestCase):
             key = save(date=VALUES["date"])
         with self.assertLogs("holdfast_sessions", "ERROR"):
             self.assertEqual(SessionStore(key).load(), {})
+
+    def test_an_unchanged_value_with_many_encodings_is_no_conflict(self):
+        key = save(items={Item(number) for number in range(200)}, a=0, b=0)
+        first, second = SessionStore(key), SessionStore(key)
+        first["a"], second["b"] = 1, 1
+        first.save()
+        second.save()
+        self.assertEqual((SessionStore(key)["a"], SessionStore(key)["b"]), (1, 1))
+
+
+@unittest.skipIf(django.VERSION < (4, 1), "needs SECRET_KEY_FALLBACKS")
+class KeyRotationTests(unittest.TestCase):
+    @staticmethod
+    def keys(current, *fallbacks):
+        return override_settings(SESSION_SERIALIZER=PICKLE, SECRET_KEY=current, SECRET_KEY_FALLBACKS=fallbacks)
+
+    def test_each_kind_of_save_signs_again(self):
+        user = new_user()
+        cases = {
+            "modified": (lambda request: setattr(request.session, "modified", True), {}),
+            "every request": (lambda _: None, {"SESSION_SAVE_EVERY_REQUEST": True}),
+            "another key": (lambda request: request.session.update({"count": 1}), {}),
+            "login": (lambda request: auth.login(request, user), {}),
+            "limited login": (lambda request: auth.login(request, user), {"HOLDFAST_SESSION_LIMIT": 9})}
+        for name, (action, settings) in cases.items():
+            with self.subTest(name):
+                with self.keys("old"):
+                    browser = Browser(save(date=VALUES["date"], padding="x" * 5000))
+                with self.keys("new", "old"), override_settings(**settings):
+                    browser.text(action)
+                with self.keys("new"):
+                    self.assertEqual(SessionStore(browser.session_id).get("date"), VALUES["date"])
+
+    def test_parallel_saves_sign_again_without_a_conflict(self):
+        for seed in range(40):
+            dice, expected = random.Random(seed), {name: (0,) for name in "abcd"}
+            with self.keys("old"):
+                key = save(**expected)
+            with self.keys("new", "old"):
+                stores = {name: SessionStore(key) for name in dice.sample("abcd", dice.randint(1, 4))}
+                for name, store in stores.items():
+                    store[name] = expected[name] = (store[name][0] + dice.randrange(2),)
+                for store in stores.values():
+                    store.save()
+            with self.keys("new"):
+                self.assertEqual(SessionStore(key).load(), expected, seed)

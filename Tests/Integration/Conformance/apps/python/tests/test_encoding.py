@@ -3,6 +3,8 @@
 import copy
 import datetime
 import decimal
+import functools
+import itertools
 import json
 import random
 import unittest
@@ -160,3 +162,28 @@ class FrameworkTests(unittest.TestCase):
         for padding in ("", "x" * 5000):
             site.cookies["session"] = support.create(f'{{"padding":"{padding}","price":1.10}}')
             self.assertEqual(site.text(lambda: repr(flask.session["price"])), "Decimal('1.10')")
+
+    def test_a_flask_save_stores_what_the_apps_encoder_writes_now(self):
+        class Provider(DefaultJSONProvider):
+            def dumps(self, obj, **options):
+                return super().dumps(obj, **options).replace("old-format", "new-format")
+
+        def use_provider(site):
+            site.app.json = Provider(site.app)
+
+        def replace_dumps(site):
+            dumps = site.holdfast.dumps
+            site.holdfast.dumps = lambda values: dumps(values).replace(b"old-format", b"new-format")
+
+        saves = {"refresh": (True, lambda _: flask.session["value"]),
+                 "change": (False, lambda _: flask.session.update(count=1)),
+                 "login": (False, lambda site: site.holdfast.login(support.unique()))}
+        for customize, name, size in itertools.product((use_provider, replace_dumps), saves, (0, 5000)):
+            with self.subTest(customize.__name__, save=name, size=size):
+                site, (is_permanent, action) = flask_site.Site(), saves[name]
+                customize(site)
+                site.cookies["session"] = support.create(
+                    PLAIN.dumps({"_permanent": is_permanent, "padding": "x" * size, "value": "old-format"}))
+                site.text(functools.partial(action, site))
+                stored = json.loads(support.call("SESSION.GET", site.cookies["session"])[0])
+                self.assertEqual(stored["value"], "new-format")
