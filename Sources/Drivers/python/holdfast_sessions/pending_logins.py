@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Makes the id of a login that is not saved yet usable within this process.
 
-The app sees a login's final id immediately, but the daemon has the session under another id until the save.
+The app sees a login's final id immediately. With a session limit, the daemon has the session under another id until the
+save. Without one, the two ids are the same.
 """
 from __future__ import annotations
 
