@@ -50,7 +50,8 @@ struct DurabilitySettingsTests {
   @Test func onlyUnsetKeysCountAsChangedDefaults() throws {
     let changed = try load(minimum + "failover: {fastFailover: false}").changedDefaults
     #expect(changed.contains { $0 == ("durability.mode", "async", "replicated") })
-    #expect(changed.count == 9 && !changed.contains { $0.key == "failover.fastFailover" })
+    #expect(changed.contains { $0 == ("sessions.dataBytes", "512KiB", "4MiB") })
+    #expect(changed.count == 11 && !changed.contains { $0.key == "failover.fastFailover" })
     #expect(try !load("", flags: address).changedDefaults.contains { $0.key.hasSuffix("Once") })
   }
 }

@@ -8,7 +8,8 @@ extension Settings {
     "failover.sessionLeaseMilliseconds": "0", "failover.repointReplicas": "false",
     "replay": "standard", "durability.mode": "async", "durability.replicas": "all",
     "durability.minReplicas": "1", "durability.timeoutMilliseconds": "1000",
-    "durability.exactlyOnce": "false",
+    "durability.exactlyOnce": "false", "sessions.dataBytes": "512KiB",
+    "sessions.compressionLevel": "6",
   ]
 
   /// The keys that no source sets, and that had another value in release 1.3.
