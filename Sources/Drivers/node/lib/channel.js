@@ -5,11 +5,17 @@ const { MemoryBackend } = require('./memory');
 const { Pool } = require('./pool');
 const { subscribe } = require('./subscription');
 
-/** @typedef {{ name: string, send(command: string[]): Promise<any>, close?(reason?: Error): void }} Transport */
+/**
+ * @typedef {{ name: string, send(command: string[], subject?: string): Promise<any>,
+ *   close?(reason?: Error): void }} Transport
+ */
 
 // These replies are part of normal operation, so they are not logged.
 const EXPECTED_CODES = ['NOSESSION', 'BINDMISMATCH', 'CONFLICT', 'IDTAKEN', 'NOKEY', 'SESSIONLIMIT', 'LOCKBUSY'];
 const LOG_REPEAT_MILLISECONDS = 1000;
+
+/** @param {string[]} command */
+const subjectOf = (command) => command[command[0] === 'SESSION.CREATE' ? command.indexOf('ID', 2) + 1 : 1];
 
 /**
  * @param {import('./settings').Settings} settings
@@ -52,7 +58,7 @@ class Channel {
    */
   async send(command, retries = true) {
     try {
-      return await this.#attempt(this.#inNamespace(command.map(String)));
+      return await this.#attempt(command.map(String));
     } catch (error) {
       if (retries && hasCode(error, 'CONNECTION')) return this.send(command, false);
       if (!hasCode(error, ...EXPECTED_CODES)) this.#logFailure(command[0], /** @type {Error} */ (error));
@@ -104,7 +110,7 @@ class Channel {
       }, this.timeoutMilliseconds);
     });
     try {
-      return await Promise.race([this.#transport.send(command), timeout]);
+      return await Promise.race([this.#transport.send(this.#inNamespace(command), subjectOf(command)), timeout]);
     } catch (caught) {
       const error = /** @type {Error & { code?: string }} */ (caught);
       if (error instanceof HoldfastError) throw error;

@@ -3,20 +3,25 @@
 const { Connection } = require('./connection');
 const { UnavailableError } = require('./errors');
 
+/** @typedef {{ connection: Connection, pendingCount: number }} Member */
+
 const CONNECTIONS_MAX = 64;
 const PENDING_MAX = 10_000;
 
 /**
  * Gives each command a connection of its own, because the daemon runs a connection's logins, locks and other multi-step
- * commands one at a time. At the limit, commands share the least busy connection.
+ * commands one at a time. At the limit, commands share the least busy connection. Concurrent commands for one session
+ * also share a connection, which keeps them in order.
  *
  * Any connection can continue a request: a lock belongs to the process, and its token identifies the holder.
  */
 class Pool {
   #settings;
-  /** @type {Array<{ connection: Connection, pendingCount: number }>} */
+  /** @type {Member[]} */
   #members = [];
   #pendingCount = 0;
+  /** @type {Map<string | undefined, { member: Member }>} The latest pending command for each subject. */
+  #latest = new Map();
 
   /** @param {import('./settings').Settings} settings */
   constructor(settings) {
@@ -24,12 +29,17 @@ class Pool {
     this.name = this.#add().connection.name;
   }
 
-  /** @param {string[]} command */
-  async send(command) {
+  /**
+   * @param {string[]} command
+   * @param {string} [subject] The session id, user or key that the command is for.
+   */
+  async send(command, subject) {
     if (this.#pendingCount >= PENDING_MAX) {
       throw new UnavailableError(`OVERLOADED ${PENDING_MAX} commands are waiting for Holdfast`);
     }
-    const member = this.#choose();
+    const member = this.#latest.get(subject)?.member ?? this.#choose();
+    const entry = { member };
+    this.#latest.set(subject, entry);
     member.pendingCount += 1;
     this.#pendingCount += 1;
     try {
@@ -41,6 +51,7 @@ class Pool {
     } finally {
       member.pendingCount -= 1;
       this.#pendingCount -= 1;
+      if (this.#latest.get(subject) === entry) this.#latest.delete(subject);
     }
   }
 

@@ -72,6 +72,19 @@ test('the pool grows only on demand, and up to 64 connections', async (t) => {
   await until(() => sockets.every((socket) => socket.destroyed));
 });
 
+test('calls for one session take effect in order, even if the app does not wait for them', async (t) => {
+  const { url, holding } = await relay(t);
+  const store = newStore(url);
+  t.after(() => store.close());
+  await Promise.all(Array.from({ length: 200 }, async () => {
+    const id = unique();
+    const [, stored] = await Promise.all([store.set(id, { cookie: {}, id }), store.lookUp(id)]);
+    assert.equal(stored?.id, id);
+  }));
+  const id = unique();
+  assert.equal(await holding('SESSION.GET', Array(8).fill(() => store.lookUp(id))), 1);
+});
+
 test('a command succeeds after all idle connections were lost', async (t) => {
   const { url, sockets, holding } = await relay(t);
   const store = newStore(url);
