@@ -38,7 +38,10 @@ module Holdfast
         # Rails' serializer uses `as_json`.
         def active_support? = defined?(ActiveSupport::JSON)
 
-        def custom?(value, type) = !value.instance_of?(type) && active_support? && value.method(:as_json).owner != type
+        # Asks the class, because a value may have an attribute named `method`.
+        def custom?(value, type)
+          !value.instance_of?(type) && active_support? && value.class.instance_method(:as_json).owner != type
+        end
 
         def object(hash, letters)
           start = letters.size
@@ -71,11 +74,17 @@ module Holdfast
 
         def substitute(value)
           converted = active_support? ? value.as_json : builtin(value)
-          return converted unless converted.equal?(value)
+          return without_subclass(converted) unless converted.equal?(value)
 
           json = JSON.generate([value])
           # Only the object's address would be stored.
           json.start_with?('["#<') ? raise(JSON::GeneratorError, 'no JSON form') : Payload.read(json).first
+        end
+
+        # `as_json` may return another instance of its own class, which must not be converted again.
+        def without_subclass(value)
+          type = [Hash, Array, String].find { value.is_a?(_1) }
+          type ? type.new.replace(value) : value
         end
 
         def builtin(value)

@@ -48,15 +48,6 @@ module Holdfast
           stored.except(*companions_in(stored).reject { |name| stored_letters(stored, name.delete_prefix(PREFIX)) })
         end
 
-        private
-
-        def checksum(value) = "#{Zlib.crc32(JSON.generate(value)).to_s(16)}:"
-
-        def stored_letters(stored, name)
-          companion = stored[PREFIX + name]
-          companion.dup.delete_prefix!(checksum(stored[name])) if companion.is_a?(String)
-        end
-
         def copy(value, is_indifferent)
           case value
           when String then value.dup
@@ -66,6 +57,15 @@ module Holdfast
           when Array then value.map { |element| copy(element, is_indifferent) }
           else value
           end
+        end
+
+        private
+
+        def checksum(value) = "#{Zlib.crc32(JSON.generate(value)).to_s(16)}:"
+
+        def stored_letters(stored, name)
+          companion = stored[PREFIX + name]
+          companion.dup.delete_prefix!(checksum(stored[name])) if companion.is_a?(String)
         end
 
         def restore(value, letters)

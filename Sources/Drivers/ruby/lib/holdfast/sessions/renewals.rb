@@ -18,7 +18,7 @@ module Holdfast
             unless @timer&.alive?
               # After a fork, the locks are the parent's.
               @locks.clear
-              @timer = Thread.new { loop { sleep(INTERVAL_SECONDS) && tick } }
+              @timer = Thread.new { run }
             end
             @locks << lock
           end
@@ -27,6 +27,11 @@ module Holdfast
         def delete(lock) = @mutex.synchronize { @locks.delete(lock) }
 
         def tick = @mutex.synchronize { @locks.select!(&:renew) }
+
+        private
+
+        # A thread inherits its creator's interrupt mask, which could keep the process from exiting.
+        def run = Thread.handle_interrupt(Object => :immediate) { loop { sleep(INTERVAL_SECONDS) && tick } }
       end
     end
   end

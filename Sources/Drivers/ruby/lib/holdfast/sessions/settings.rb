@@ -164,7 +164,9 @@ module Holdfast
 
       # The users who are logged in according to a session's data, in the order of their logins.
       def users_in(data, guests: self[:guest_ids])
-        users = without_guest(self[:user_from] ? self[:user_from].call(data) : user_under_key(data), guests)
+        # The lambda gets a copy, because the data is about to be saved or is the base of a merge.
+        found = self[:user_from] ? self[:user_from].call(KeyTypes.copy(data, false)) : user_under_key(data)
+        users = without_guest(found, guests)
         users += WardenSupport.users_in(data) unless self[:user_from]
         users.filter_map { |user| user.to_s if user && !user.to_s.empty? }.uniq
       end

@@ -260,7 +260,7 @@ module Holdfast
         { Payload::LIFETIME_KEY => own_lifetime, Payload::LOGINS_KEY => (ids unless ids.empty?) }.compact
       end
 
-      # The lambda in user_from must see the data as it is stored, with string keys.
+      # `data` must be in its stored form, with string keys.
       def users_in(data) = settings.users_in(data)
 
       # The session's own user. The others are linked.

@@ -333,6 +333,12 @@ class PlainRackTest < Minitest::Test
     Thread.stub(:new, -> { flunk 'a released lock was renewed' }) { 2.times { Holdfast::Sessions::Renewals.tick } }
   end
 
+  def test_a_process_exits_after_taking_its_first_lock_with_interrupts_masked
+    script = 'Thread.handle_interrupt(Object => :never) { Holdfast::Sessions::Lock.new(nil, nil, nil) }; ' \
+             'Thread.pass until (Thread.list - [Thread.main]).all?(&:stop?)'
+    assert system('timeout', '-s', 'KILL', '30', RbConfig.ruby, '-e', "require 'holdfast/sessions'; #{script}")
+  end
+
   def test_structs_sets_and_times_need_no_active_support
     script = 'print JSON.generate(Holdfast::Sessions::JSONForm.of([Struct.new(:id).new(Set[1]), Time.utc(2020)]))'
     assert_equal '[{"id":[1]},"2020-01-01T00:00:00.000Z"]',

@@ -57,6 +57,27 @@ class ContentsTest < Minitest::Test
     end
   end
 
+  def test_a_hash_may_have_an_attribute_named_method
+    payment = Class.new(Hash) { def method = self['method'] }['method' => 'card']
+    assert_equal({ 'method' => 'card' }, Sessions::JSONForm.of(payment))
+  end
+
+  def test_as_json_may_return_an_instance_of_its_own_class
+    [{ 'a' => 1 }, [1], 'a'].each do |plain|
+      value = Class.new(plain.class) { def as_json(*) = dup }.new.replace(plain)
+      assert_equal plain, Sessions::JSONForm.of(value)
+    end
+  end
+
+  def test_user_from_cannot_change_the_session
+    name = unique
+    browser = visitor(user_from: ->(data) { data['login']&.shift&.tap(&:upcase!) })
+    browser.visit { |session| session['login'] = [name.dup, 'salt'] }
+    assert_equal [name, 'salt'], browser.data['login']
+    browser.visit { |session| session['count'] = 1 }
+    assert_equal [[name, 'salt'], 1], browser.data.values_at('login', 'count')
+  end
+
   def test_a_read_parses_and_generates_the_session_once
     browser = logged_in(unique)
     calls = []
