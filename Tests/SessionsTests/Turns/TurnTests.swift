@@ -20,13 +20,17 @@ private struct TurnRig {
   let runner: Runner
   var random: SeededGenerator
   /// When the master serves reads but no writes, as in a switchover or just after a promotion.
-  var outage: Range<Int64> = -1..<0
-  private var hosts = [TurnTable(), TurnTable()]
+  var outage: Range<Int64> = -2..<(-1)
+  /// If set, the outage is a crash. The next master has the turn as it was at the first time, and
+  /// gets the calls that were made from the second time on.
+  var crash: (replicated: Int64, unanswered: Int64)?
+  private var hosts: [TurnTable]
   private static let epoch: Int64 = 1_799_222_400_000
 
-  init(_ runner: Runner, seed: UInt64 = 1) {
+  init(_ runner: Runner, seed: UInt64 = 1, hostCount: Int = 2) {
     (self.runner, random) = (runner, SeededGenerator(seed: seed))
-    for host in hosts.indices { hosts[host].availabilityChanged({ _ in true }, 0) }
+    hosts = Array(repeating: TurnTable(), count: hostCount)
+    for host in hosts.indices { hosts[host].availabilityChanged({ _ in true }, -60_000) }
   }
 
   /// A save waits for the end of the outage.
@@ -45,12 +49,20 @@ private struct TurnRig {
     var starts = [Int64?](repeating: nil, count: requests.count)
     var version: Int64 = 1
     var refused: Set<Int> = []
+    let key = runner.keys.turn(target.stored)
+    var replica: [UInt8]?
     for now in 0..<Int64(12_000) {
       let isAvailable = !outage.contains(now)
-      for host in hosts.indices { hosts[host].availabilityChanged({ _ in isAvailable }, now) }
+      for host in hosts.indices where isAvailable == outage.contains(now - 1) {
+        hosts[host].availabilityChanged({ _ in isAvailable }, now)
+      }
+      if now == crash?.replicated { replica = try runner.redis(bytes("GET"), key).bulk }
+      if now == outage.lowerBound, let replica {
+        _ = try runner.redis(bytes("SET"), key, replica, bytes("KEEPTTL"))
+      }
       for (number, request) in requests.enumerated() {
         if request.departure == now {
-          hosts[number % 2].connectionGone(UInt64(number), now)
+          hosts[number % hosts.count].connectionGone(UInt64(number), now)
           starts[number] = -request.duration - 1
         }
         let kind: TurnRequest.Kind
@@ -64,7 +76,7 @@ private struct TurnRig {
         } else {
           continue
         }
-        hosts[number % 2].execute(
+        hosts[number % hosts.count].execute(
           TurnRequest(kind, tokens[number], session: target.stored, runner.keys),
           of: LockClient(connection: UInt64(number), position: 0, process: nil), now)
       }
@@ -83,8 +95,11 @@ private struct TurnRig {
   /// Returns the requests that were answered.
   private mutating func settle(_ host: Int, _ now: Int64) throws -> [(Int, SessionReply)] {
     var answered: [(Int, SessionReply)] = []
-    while !hosts[host].actions.isEmpty {
-      switch hosts[host].actions.removeFirst() {
+    let isDown = crash.map { ($0.unanswered..<outage.upperBound).contains(now) } ?? false
+    while let next = hosts[host].actions.firstIndex(where: { action in
+      if case .call = action { !isDown } else { true }
+    }) {
+      switch hosts[host].actions.remove(at: next) {
       case .answer(let number, _, let reply): answered.append((Int(number), reply))
       case .call(let ticket, let call):
         guard case .script(let script, let keys, let arguments) = call.body else { break }
@@ -177,6 +192,28 @@ private struct TurnRig {
       for (earlier, later) in zip(writers, writers.dropFirst()) {
         #expect(rig.end(of: earlier.1, from: earlier.0) <= later.0, "seed \(seed)")
       }
+    }
+  }
+
+  /// The next master may name a holder that has ended its turn, or grant a retried call too late.
+  @Test(arguments: TestRun.seeds(1...12))
+  func oneHostsWritersNeverOverlapAfterACrash(seed: UInt64) async throws {
+    try await withSessions { _, runner in
+      var rig = TurnRig(runner, seed: seed, hostCount: 1)
+      rig.outage = 300..<Int64.random(in: 500...1200, using: &rig.random)
+      let unanswered = Int64.random(in: 250..<300, using: &rig.random)
+      rig.crash = (unanswered - .random(in: 0...60, using: &rig.random), unanswered)
+      let requests = (0..<12).map { _ in
+        TurnRig.Request(
+          arrival: .random(in: 100...300, using: &rig.random),
+          duration: .random(in: 10...50, using: &rig.random))
+      }
+      let writers = zip(try rig.starts(of: requests), requests).sorted { $0.0 < $1.0 }
+      for (earlier, later) in zip(writers, writers.dropFirst()) {
+        #expect(rig.end(of: earlier.1, from: earlier.0) <= later.0, "seed \(seed)")
+      }
+      let last = try #require(writers.last).0
+      #expect(last < max(rig.outage.upperBound, 1300) + 12 * 50, "seed \(seed)")
     }
   }
 

@@ -4,7 +4,8 @@ enum TurnScript {
   /// Ends a turn, takes one, or both.
   ///
   /// `KEYS`: the session's turn. `ARGV`: the token that ends, if any; the version of its change, if
-  /// any; the token that wants the turn, if any; and how many ms that request has waited.
+  /// any; the token that wants the turn, if any; how many ms that request has waited; and
+  /// whether a turn that has expired counts as one that ended without a change.
   ///
   /// Returns 1 if it has the turn; the token of the last turn that ended without a change, and how
   /// many ms ago; the version of the last change; and the ms that are left of the current turn.
@@ -14,14 +15,17 @@ enum TurnScript {
   static let change = Script(
     "turn",
     """
-    local key, ended, version, wanted, waited = KEYS[1], unpack(ARGV)
+    local key, ended, version, wanted, waited, counts = KEYS[1], unpack(ARGV)
     local time = redis.call('TIME')
     local now = time[1] * 1000 + math.floor(time[2] / 1000)
     local format = '^(%S*) (%d+) (%S*) (%d+) (%d+) (%S*) (%d+) (%d+)$'
     local holder, till, read, readAt, saved, first, since, polled =
       (redis.call('GET', key) or ' 0  0 0  0 0'):match(format)
     till, readAt, since = math.min(till, now + \(TurnTable.turnMilliseconds)), readAt + 0, since + 0
-    if holder ~= '' and till <= now then holder, read, readAt = '', holder, till end
+    if holder ~= '' and till <= now then
+      if counts == '1' then read, readAt = holder, till end
+      holder = ''
+    end
     if version ~= '' then
       saved = version
       if read == ended then read = '' end

@@ -77,6 +77,8 @@ struct TurnTable: Sendable {
   /// Apart from the lock table's tickets.
   private var lastTicket: UInt64 = 1 << 63
   private var isAvailable: @Sendable (LockName) -> Bool = { _ in false }
+  /// Until this time, a turn may expire only because a failover has lost its end.
+  private var failoverEndMilliseconds = Int64.min
   private var isStopping = false
   var actions: [LockAction] = []
 
@@ -140,7 +142,11 @@ struct TurnTable: Sendable {
   ) {
     let (version, left) = (answer.integer(3) ?? 0, answer.integer(4) ?? 0)
     if version != entry.saved.version { entry.saved = (version, now) }
-    if answer.integer(0) == 1, let token, let first = entry.waiters.first, first.token == token {
+    if answer.integer(0) == 1, let token {
+      guard let first = entry.waiters.first, first.token == token else {
+        // The waiter has lost its place. Repeating the version keeps this from counting as a read.
+        return entry.ends.insert((token, version), at: 0)
+      }
       entry.waiters.removeFirst()
       (entry.holder, held[token], entry.polls) = ((token, now + left), name, 0)
       self.answer(first, Self.proceed(from: first.hasWaited ? .max : version))
@@ -180,6 +186,7 @@ struct TurnTable: Sendable {
     _ isAvailable: @escaping @Sendable (LockName) -> Bool, _ now: Int64
   ) {
     self.isAvailable = isAvailable
+    failoverEndMilliseconds = now + 2 * Self.turnMilliseconds
     let changed = entries.filter { $1.isAvailable != isAvailable($0) }
     for name in changed.keys.sorted() { change(name, now) { _, _ in } }
   }
@@ -227,7 +234,7 @@ struct TurnTable: Sendable {
     tickets[lastTicket] = name
     let arguments = [
       end?.token.text ?? [], end?.savedVersion.map { bytes($0) } ?? [], waiter?.token.text ?? [],
-      bytes(now - (waiter?.beganMilliseconds ?? now)),
+      bytes(now - (waiter?.beganMilliseconds ?? now)), flag(now >= failoverEndMilliseconds),
     ]
     let call = RedisCall(TurnScript.change, [name.key], arguments, .background)
     actions.append(.call(ticket: lastTicket, call))

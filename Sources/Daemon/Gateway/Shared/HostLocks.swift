@@ -21,6 +21,8 @@ final class HostLocks: Sendable {
     var settling = SettlingProcesses()
     var view: View?
     var minReplicas: Int? = 0
+    /// What the table was last told about a cluster. It treats each report as a failover.
+    var shards: (slots: SlotMap, allowLocks: [Bool])?
   }
 
   private let state: NIOLockedValueBox<State>
@@ -169,8 +171,13 @@ final class HostLocks: Sendable {
       case .master(let view):
         state.table.masterVerified(allowsLocks(view), nowMilliseconds: now, random: &state.random)
       case .cluster(let view):
+        let allowed = view.shards.map(allowsLocks)
+        guard state.shards?.allowLocks != allowed || state.shards?.slots != view.slots else {
+          break
+        }
+        state.shards = (view.slots, allowed)
         let isDown: @Sendable ([UInt8]) -> Bool = { key in
-          view.slots[HashSlot(key: key).index].map { !allowsLocks(view.shards[$0]) } ?? true
+          view.slots[HashSlot(key: key).index].map { !allowed[$0] } ?? true
         }
         state.table.shardsChanged(isDown: isDown, nowMilliseconds: now, random: &state.random)
       }
