@@ -30,6 +30,19 @@ import Testing
 
   private struct Killed: Error {}
 
+  @Test func anInterruptedLoginLeavesKeysThatLastAsLongAsItsSession() async throws {
+    try await withSessions { _, runner in
+      let id = text(try runner.create("a", "ABSOLUTE", "2592000"))
+      runner.beforeCall = { if $0.script == RegenerationScript.commit { throw Killed() } }
+      #expect(throws: Killed.self) {
+        try runner.run("REGENERATE", id, "ID", "the-id-after-login", "USER", "u")
+      }
+      for key in [runner.keys.epoch(ofUser: bytes("u")), runner.keys.index(ofUser: bytes("u"))] {
+        #expect(try runner.redis(bytes("PTTL"), key).integerValue ?? 0 > 2_591_000_000)
+      }
+    }
+  }
+
   /// Drivers take `IDTAKEN` for the success of their first attempt.
   @Test func aRepeatedCreationCorrectsAGuessedEpoch() async throws {
     try await withSessions { rig, runner in

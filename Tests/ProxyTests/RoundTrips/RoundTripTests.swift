@@ -56,11 +56,13 @@ import Testing
   func aQuietHostNeedsNoExtraRoundTrips(mode: SteppedHost.Mode) async throws {
     try await SteppedHost.with(mode) { host in
       // The first visit loads the scripts. The others spread over the shards.
-      for visit in 0..<7 {
+      for visit in 0..<12 {
         let (guest, user) = ("the-guest-session-\(visit)", "the-user-session-\(visit)")
+        // Drivers choose a lifetime for the guest, which the login learns only by reading it.
         let commands = [
-          "CREATE a ID \(guest)", "GET \(guest)", "SET \(guest) b VERSION 1",
-          "REGENERATE \(guest) ID \(user) USER u\(visit) LOGIN", "SET \(user) c VERSION 2",
+          "CREATE a ID \(guest) ABSOLUTE \(visit % 2 == 0 ? 3600 : 2_592_000)", "GET \(guest)",
+          "SET \(guest) b VERSION 1",
+          "REGENERATE \(guest) ID \(user) USER u\(visit * visit) LOGIN", "SET \(user) c VERSION 2",
           "GET \(user)",
         ]
         let counts = commands.map { command in

@@ -261,7 +261,7 @@ extension SessionRun {
       unconfirmedSteps[shard] = stepCount
       if call.isWrite { unconfirmedWriteSteps[shard] = stepCount }
     }
-    if part.fallback != nil, call.needsConfirmation { noteUnconfirmed() }
+    if part.fallback != nil, call.needsConfirmation, !part.isReplicated { noteUnconfirmed() }
     guard part.fallback == nil, shards[shard]?.generation != Self.lostGeneration else { return }
     if part.readsGlobalEpoch {
       // A session that does not match this epoch gets no tombstone, so only the epoch revokes it.

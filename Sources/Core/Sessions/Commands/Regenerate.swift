@@ -1,60 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import RESP
 
-extension SessionContext {
-  func regenerate(
-    _ reader: inout ArgumentReader, _ random: inout some RandomNumberGenerator
-  ) throws(CommandError) -> any SessionWork {
-    let target = target(&reader)
-    var grace: Int64?
-    var options = LoginOptions()
-    var condition = WriteCondition()
-    var isLogin = false
-    var data: [UInt8]?
-    var id: SessionID?
-    while let option = try reader.option() {
-      switch option {
-      case "GRACE": grace = try reader.number(of: option, in: 0...3_600_000, unit: "milliseconds")
-      case "ID": id = try reader.givenID()
-      case "LOGIN": isLogin = true
-      case "DATA", "CLEAR":
-        guard data == nil else { throw reader.failure("DATA and CLEAR cannot be combined") }
-        data = option == "DATA" ? try reader.value(of: option) : []
-      default:
-        if try condition.read(option, &reader) { continue }
-        guard try options.read(option, &reader, configuration) else {
-          throw reader.unknown(
-            "GRACE, LOGIN, DATA, CLEAR, VERSION, TOKEN, ID, " + LoginOptions.names)
-        }
-      }
-    }
-    try options.validate(reader)
-    guard !isLogin || !options.user.isEmpty else { throw reader.failure("LOGIN requires USER") }
-    if let data, let tooBig = tooBig(data) { throw tooBig }
-    guard let target else { return ImmediateReply(reply: .noSession) }
-    let new = self.target(id ?? SessionID(random: &random), reader)
-    let given = id.map {
-      GivenID($0, replacing: target.id, user: options.user, data: data, run: nonce(&random))
-    }
-    // A login's data is usually small. Compressing large data here would stall other clients.
-    let stored = data.map {
-      reader.stored(
-        $0, of: new.stored, configuration,
-        isCompressed: $0.count < Self.largeDataBytesMin)
-    }
-    let request = SessionRegenerate.Request(
-      options: options, condition: condition, data: stored,
-      graceMilliseconds: grace ?? (options.user.isEmpty ? configuration.graceMilliseconds : 0),
-      // One nonce is enough: the plaintext never changes, and each old id has its own key.
-      sealNonce: (0..<12).map { _ in UInt8.random(in: 0...255, using: &random) },
-      nonce: given?.fingerprint ?? nonce(&random), epoch: nonce(&random),
-      loginNonce: isLogin ? given?.fingerprint ?? nonce(&random) : nil)
-    return SessionRegenerate(
-      target, self, new: new, request, given: given,
-      version: condition.requiredVersion(of: target, self))
-  }
-}
-
 /// `SESSION.REGENERATE`. Reads the session and writes a copy under the new id. The commit then
 /// retires the old id atomically, provided that the session has not changed.
 ///
@@ -212,8 +158,10 @@ struct SessionRegenerate: Procedure {
       guard let copy = SessionCopy(answer, request) else { return .unexpected }
       var data: [UInt8]? { answer[2].dictionary?["data"]?.bulk }
       guard required?.isReused(by: data, at: flow.nowMilliseconds) == true else {
-        let isPrepared = !prepared.isEmpty && copy.lifeMilliseconds <= expectedLifeMilliseconds
-        return isPrepared ? write(copy, prepared: prepared) : prepare(copy)
+        guard !prepared.isEmpty else { return prepare(copy) }
+        let isLonger = copy.lifeMilliseconds > expectedLifeMilliseconds
+        let extensions = isLonger ? preparing(copy) : []
+        return write(copy, prepared: prepared, along: extensions)
       }
       // The next attempt raises the session's version and reports the conflict.
       required?.isRejected = true
@@ -240,10 +188,13 @@ struct SessionRegenerate: Procedure {
   }
 
   private mutating func prepare(_ copy: SessionCopy) -> SessionStep {
-    guard let user = copy.user else { return write(copy) }
-    let calls = preparing(
-      user, isNew: copy.keptUser == nil, lifeMilliseconds: copy.lifeMilliseconds)
+    let calls = preparing(copy)
     return send(calls) { $0.write(copy, prepared: $1) }
+  }
+
+  private mutating func preparing(_ copy: SessionCopy) -> [RedisCall] {
+    guard let user = copy.user else { return [] }
+    return preparing(user, isNew: copy.keptUser == nil, lifeMilliseconds: copy.lifeMilliseconds)
   }
 
   /// The calls that must precede the copy: a new user's epoch, and then the index entry.
@@ -257,21 +208,27 @@ struct SessionRegenerate: Procedure {
     // With `REJECT` it is not, because an existing entry counts as admitted.
     guard given != nil, !request.options.isRejecting else { return calls }
     reservedUser = user
-    return calls + [context.reserving(new.stored, of: user, lifeMilliseconds: bytes(life)).optional]
+    var entry = context.reserving(new.stored, of: user, lifeMilliseconds: bytes(life)).optional
+    // A cluster waits for that shard's replicas anyway, which saves a confirmation later.
+    entry.acknowledgesWrite = isNew && keys.isCluster
+    return calls + [entry]
   }
 
   /// A session keeps its epoch unless its user changes, so that a new id cannot undo a logout.
-  private mutating func write(_ copy: SessionCopy, prepared: [RESPValue]) -> SessionStep {
-    guard let user = copy.user, user != copy.formerUser else { return write(copy) }
-    return useEpoch(prepared[0], of: user) { $0.write(copy.with(epoch: $1)) }
+  ///
+  /// - Parameter extensions: Calls that extend what was prepared for too short a lifetime.
+  private mutating func write(
+    _ copy: SessionCopy, prepared: [RESPValue], along extensions: [RedisCall] = []
+  ) -> SessionStep {
+    guard let user = copy.user, user != copy.formerUser else { return write(copy, extensions) }
+    return useEpoch(prepared[0], of: user) { $0.write(copy.with(epoch: $1), extensions) }
   }
 
-  private mutating func write(_ copy: SessionCopy) -> SessionStep {
+  private mutating func write(_ copy: SessionCopy, _ extensions: [RedisCall]) -> SessionStep {
     self.copy = copy
     let claim = given?.nextClaim()
-    return run(copy.writing(new.stored, keys, mayBeKnown: phase.mayHaveCommitted, claim: claim)) {
-      $0.wrote(copy, $1)
-    }
+    let call = copy.writing(new.stored, keys, mayBeKnown: phase.mayHaveCommitted, claim: claim)
+    return run(call, behind: extensions) { $0.wrote(copy, $1) }
   }
 
   private mutating func wrote(_ copy: SessionCopy, _ answer: ScriptAnswer) -> SessionStep {
