@@ -35,6 +35,11 @@ quick_build() {
     -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify "$@"
 }
 
+# Builds an app that uses the Swift client. These apps share a directory, so that their dependencies are compiled only
+# once. SwiftPM would otherwise reuse the build plan of whichever app it has built last.
+client_app_builds=${project:?}/.build-drivers/swift
+client_app_build() { quick_build --scratch-path "$client_app_builds" --disable-build-manifest-caching "$@"; }
+
 # The build that the demo and the tests share. It indexes Swift sources, because SwiftPM discovers tests that way.
 debug_build() {
   local products header_flags
