@@ -51,7 +51,7 @@ struct DurabilitySettingsTests {
     let changed = try load(minimum + "failover: {fastFailover: false}").changedDefaults
     #expect(changed.contains { $0 == ("durability.mode", "async", "replicated") })
     #expect(changed.contains { $0 == ("sessions.dataBytes", "512KiB", "4MiB") })
-    #expect(changed.count == 11 && !changed.contains { $0.key == "failover.fastFailover" })
+    #expect(changed.count == 10 && !changed.contains { $0.key == "failover.fastFailover" })
     #expect(try !load("", flags: address).changedDefaults.contains { $0.key.hasSuffix("Once") })
   }
 }

@@ -30,8 +30,9 @@ package struct SessionConfiguration: Sendable, Equatable {
   package var tombstoneSeconds: Int64 = 300
   /// Data of this size or more is compressed.
   package var compressionBytesMin = 1024
-  /// The zlib compression level: 1 is fastest, 9 smallest.
-  package var compressionLevel = 1
+  /// The zlib compression level: 1 is fastest, 9 smallest. Unchanged data is recognized by its
+  /// compressed bytes, so with another default, saving it would raise a stored session's version.
+  package var compressionLevel = 6
   /// The keys that encrypt data in Redis.
   package var encryptionKeys = EncryptionKeys()
   /// Maximum size of the data before compression.

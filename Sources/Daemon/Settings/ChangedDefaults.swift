@@ -9,7 +9,6 @@ extension Settings {
     "replay": "standard", "durability.mode": "async", "durability.replicas": "all",
     "durability.minReplicas": "1", "durability.timeoutMilliseconds": "1000",
     "durability.exactlyOnce": "false", "sessions.dataBytes": "512KiB",
-    "sessions.compressionLevel": "6",
   ]
 
   /// The keys that no source sets, and that had another value in release 1.3.
