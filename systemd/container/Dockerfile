@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Builds an image with holdfastd and holdfast on Debian slim:
 #
-#   docker build -f systemd/container/Dockerfile -t holdfast:1.3.0 \
+#   docker build -f systemd/container/Dockerfile -t holdfast:2.0.0 \
 #     --build-arg BUILD_VERSION="$(systemd/version)" --build-arg BUILD_COMMIT="$(git rev-parse HEAD)" .
 #
 # To skip the compilation, add --build-context binaries=DIRECTORY. The directory must contain only holdfastd and

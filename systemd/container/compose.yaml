@@ -10,7 +10,7 @@ services:
     network_mode: none
     restart: always
   holdfast:
-    image: holdfast:1.3.0
+    image: holdfast:2.0.0
     build: {context: ../.., dockerfile: systemd/container/Dockerfile, args: [BUILD_VERSION, BUILD_COMMIT]}
     pid: "service:pause"
     depends_on: [pause]

@@ -18,7 +18,7 @@ spec:
       initContainers:
         # A native sidecar: it starts before the app and stops after it.
         - name: holdfast
-          image: holdfast:1.3.0
+          image: holdfast:2.0.0
           restartPolicy: Always
           env:
             - {name: HOLDFAST_SENTINEL_ADDRESSES, value: "sentinel-0.sentinel:26379,sentinel-1.sentinel:26379,sentinel-2.sentinel:26379"}

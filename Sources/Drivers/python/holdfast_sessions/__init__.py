@@ -12,7 +12,7 @@ from .memory import clear_memory
 from .remember_me import RememberMeError
 from .users import Device, Revocation
 
-__version__ = "1.3.0"
+__version__ = "2.0.0"
 __all__ = [
     "ConfigurationError", "Device", "FallbackSession", "RememberMeError", "Revocation", "RevocationEvent",
     "SessionBusyError", "SessionConflictError", "SessionLimitError", "SessionUnavailableError", "clear_memory",

@@ -3,6 +3,6 @@
 
 module Holdfast
   module Sessions
-    VERSION = '1.3.0'
+    VERSION = '2.0.0'
   end
 end
