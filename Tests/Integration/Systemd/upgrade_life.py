@@ -9,6 +9,7 @@ from cluster_topology import ClusterTopology
 from manager import SERVICE, main_pid, output, show, state
 from topology import HOST, MASTER_NAME, Topology, ask, short_sentinel_timers, wait_until
 from upgrade_load import Load, connect, expect
+from upgrade_shop import FRAMEWORKS, Shop
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 CONFIGURATION = "/etc/holdfast/holdfastd.yaml"
@@ -111,6 +112,26 @@ def upgrade_under_load(replicas):
     return sum(load.rounds.values())
 
 
+def upgrade_with_unnamed_app(servers, replicas, framework):
+    """Follows the changelog's steps from 1.3.0: first the daemon, and then the driver. Returns what was checked."""
+    with Shop(servers, framework) as shop, Load(shop.visitors(), pause=0.02) as visitors:
+        visitors.wait_for_progress()
+        rounds = upgrade_under_load(replicas)
+        visitors.wait_for_progress()
+        for process in (0, 1):
+            shop.deploy(process, "-")
+            visitors.wait_for_progress()
+        assert not visitors.failures, (list(visitors.failures.values()), shop.log())
+        additions = 2 * sum(visitors.rounds.values())
+
+        # The control: the visitors must notice the logout that a new name causes.
+        shop.deploy(0, "shop")
+        visitors.wait_for_progress()
+        expect(["was logged out" in text for text in visitors.failures.values()], [True] * len(visitors.rounds))
+    return (f"no failed request in {rounds} rounds; an unnamed {framework} app kept its logins and {additions} "
+            "additions with '-', and a new name logged its users out")
+
+
 def refuse_under_load():
     """The old package's own script must not restart a daemon whose file has a mistake."""
     file = Path(CONFIGURATION)
@@ -139,7 +160,7 @@ def empty(servers):
 def count_failures(name, start, replicas):
     failures = 0
     servers, addresses, backend = start(replicas)
-    for file, configuration in configurations(backend).items():
+    for (file, configuration), framework in zip(configurations(backend).items(), FRAMEWORKS, strict=True):
         case = f"under load on {name}, with {replicas} replica(s) and {file}"
         what = f"an upgrade {case}"
         try:
@@ -148,8 +169,11 @@ def count_failures(name, start, replicas):
                 refuse_under_load()
                 print(f"ok    a refused upgrade {case}: no failed request", flush=True)
                 empty(servers)
-            rounds = upgrade_under_load(replicas)
-            print(f"ok    {what}: no failed request in {rounds} rounds", flush=True)
+            if old_release() == LAST_WITH_OLD_DEFAULTS:
+                result = upgrade_with_unnamed_app(servers, replicas, framework)
+            else:
+                result = f"no failed request in {upgrade_under_load(replicas)} rounds"
+            print(f"ok    {what}: {result}", flush=True)
         except (AssertionError, OSError, RuntimeError, resp.ErrorReply) as error:
             failures += 1
             print(f"FAIL  {what}: {error!r}")
