@@ -34,8 +34,8 @@ struct TrackerDriver {
   var probes: [NodeAddress] = []
   /// The probes that need a new connection.
   var foreignProbes: [NodeAddress] = []
-  /// Those of the last failover request.
-  var interchangeableReplicas: [NodeAddress]?
+  /// That of the last failover request.
+  var failoverPause: FailoverPause?
   var timelines: [FailoverTimeline] = []
   /// Sentinels that were asked, each time, and whether for their lists.
   var polls: [(sentinel: NodeAddress, withLists: Bool)] = []
@@ -98,9 +98,9 @@ struct TrackerDriver {
       case .pollSentinel(let address, let withLists):
         polls.append((address, withLists))
         openPolls.append((address, withLists))
-      case .failOver(let sentinel, _, let master, let replicas):
+      case .failOver(let sentinel, _, let master, let pause):
         commanded.append((sentinel, master))
-        interchangeableReplicas = replicas
+        failoverPause = pause
       case .queryLink(let query): linkQueries.append(query)
       case .repoint: break
       case .setPace(let pace): self.pace = pace

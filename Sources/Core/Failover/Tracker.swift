@@ -57,11 +57,7 @@ package enum TrackerAction: Sendable, Equatable {
   /// flight, this one follows it.
   case pollSentinel(NodeAddress, withLists: Bool)
   /// Request a failover from this sentinel, if it has that MYID and still reports that master.
-  ///
-  /// `interchangeableReplicas` are the candidates for promotion if their offsets are equal.
-  /// Otherwise it is empty, because the leader must be able to read the offsets before it selects.
-  case failOver(
-    at: NodeAddress, id: String, from: NodeAddress, interchangeableReplicas: [NodeAddress] = [])
+  case failOver(at: NodeAddress, id: String, from: NodeAddress, pause: FailoverPause?)
   case repoint(Repointing)
   case queryLink(LinkQuery)
   /// Send ticks at this pace.

@@ -150,11 +150,10 @@ struct MonitorLoop: ControlLoop {
     case .pollSentinel(let address, let withLists):
       let withLists = withLists || sentinels[address]?.wanted?.withLists == true
       sentinels[address]?.wanted = SentinelWorker.Poll(withLists: withLists)
-    case .failOver(let sentinel, let id, let master, let replicas):
+    case .failOver(let sentinel, let id, let master, let pause):
       let command = FailoverCommand(configuration: configuration, group: group, inbox: inbox)
-      let pauses = configuration.areWritesReplicated()
-      let paused = pauses ? replicas : []
-      tasks.addTask { await command.run(at: sentinel, id: id, from: master, pausing: paused) }
+      let needed = pause?.ifNeeded(areWritesReplicated: configuration.areWritesReplicated())
+      tasks.addTask { await command.run(at: sentinel, id: id, from: master, pause: needed) }
     case .repoint(let repointing): repoint(repointing, &tasks)
     case .queryLink(let query): hostLoss.send(query, &tasks)
     case .setPace(let pace): self.pace = pace

@@ -61,7 +61,7 @@ import Testing
     let delay = loseHost()
     #expect((600..<750).contains(try #require(delay)))
     #expect(driver.commanded.map(\.sentinel) == [TrackerDriver.sentinels[0]])
-    #expect(driver.interchangeableReplicas == [Self.b, Self.c])
+    #expect(driver.failoverPause == .replicas([Self.b, Self.c]))
     driver.announce(1, "+try-failover", FenceTests.aboutA)
     driver.select()
     driver.promoteB()
@@ -139,7 +139,7 @@ import Testing
     (self.recordedAt, driver.nodes[Self.c]) = (recordedAt, .replica(at: 1050))
     let delay = loseHost()
     #expect(expected.contains(try #require(delay)))
-    #expect(driver.interchangeableReplicas == [])
+    #expect(driver.commanded.count == 1 && driver.failoverPause == nil)
   }
 
   enum Obstacle: CaseIterable { case minority, quorum, heard, lagging, silentReplica, maintenance }

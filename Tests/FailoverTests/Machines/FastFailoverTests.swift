@@ -27,7 +27,7 @@ import Testing
     let requests = fail(6)
     #expect(requests == [3])
     let request = TrackerAction.failOver(
-      at: sentinelAddresses[0], id: "id-0", from: nodeA, interchangeableReplicas: [nodeB])
+      at: sentinelAddresses[0], id: "id-0", from: nodeA, pause: .replicas([nodeB]))
     #expect(effects.actions.first == request)
   }
 
@@ -83,5 +83,8 @@ import Testing
       return machine.update(input, &effects)
     }
     #expect(requests == (isRequested ? [1] : []))
+    let request = TrackerAction.failOver(
+      at: sentinelAddresses[0], id: "id-0", from: nodeA, pause: .master(nodeA))
+    #expect(effects.actions.contains(request) == isRequested)
   }
 }

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import Foundation
 import RESP
 import RedisLab
 import Scenarios
@@ -96,32 +95,11 @@ struct EventOperator: Sendable {
     case .stopPersisting: try await send(["CONFIG", "SET", "appendonly", "no"], to: node)
     case .stopReplicating: node.relay?.cutSources = Set(replicas.compactMap(\.source))
     case .lag, .catchUp: preconditionFailure("only the host lab can cut one replication link")
-    case .fillDisk: try await failSnapshots(of: node)
-    case .freeDisk:
-      try FileManager.default.removeItem(atPath: await snapshotPath(of: node))
-      try await send(["CONFIG", "SET", "save", ""], to: node)
+    case .fillDisk: try await node.failSnapshots()
+    case .freeDisk: try await node.allowSnapshots()
     case .failOver: try await failOver(from: node, to: replicas[0])
     case .addReplica: try await addSpare(to: node)
     }
-  }
-
-  /// Redis then answers `MISCONF`, as with a full disk, which only root could set up.
-  private func failSnapshots(of node: Node) async throws {
-    let snapshot = try await snapshotPath(of: node)
-    try? FileManager.default.removeItem(atPath: snapshot)
-    try FileManager.default.createDirectory(atPath: snapshot, withIntermediateDirectories: false)
-    try await send(["CONFIG", "SET", "save", "3600 1"], to: node)
-    try await send(["BGSAVE", "SCHEDULE"], to: node)
-    try await eventually("a failed snapshot") {
-      try await node.info("persistence")["rdb_last_bgsave_status"] == "err"
-    }
-  }
-
-  private func snapshotPath(of node: Node) async throws -> String {
-    guard let directory = try await node.query(["CONFIG", "GET", "dir"]).elements?.last?.text else {
-      throw LabError.failed("\(node) does not name its directory")
-    }
-    return "\(directory)/dump.rdb"
   }
 
   private func failOver(from master: Node, to replica: Node) async throws {

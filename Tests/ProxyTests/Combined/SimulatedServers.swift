@@ -145,9 +145,8 @@ final class SimulatedServers {
     self.now = now
     if now >= nextHello, scenario.mode == .sentinel {
       nextHello = now + Self.helloMilliseconds
-      for redis in instances
-      where redis.node.isMaster && redis.node.isResponsive && !redis.node.isLoading {
-        redis.advanceOffset()
+      for redis in instances where redis.node.isMaster && redis.node.isResponsive {
+        if !redis.node.isLoading, !redis.node.isWritePaused { redis.advanceOffset() }
       }
     }
     for state in states { replicate(state) }

@@ -5,8 +5,8 @@ import Scenarios
 
 // What the daemon's monitor sends for the tracker, and what the servers answer.
 extension ModelDeployment {
-  /// The monitor pauses replicas for 260 ms, and Redis ends a pause at its next tick.
-  private static let replicaPauseMilliseconds: ClosedRange<Int64> = 260...360
+  /// Redis ends a pause at its next tick.
+  private static let redisTickMilliseconds: Int64 = 100
 
   func probe(_ address: NodeAddress) {
     guard let node = node(at: address) else { return }
@@ -24,17 +24,21 @@ extension ModelDeployment {
   }
 
   func failOver(
-    at address: NodeAddress, id: String, from master: NodeAddress, pausing replicas: [NodeAddress]
+    at address: NodeAddress, id: String, from master: NodeAddress, pause: FailoverPause?
   ) {
     guard let sentinel = sentinel(at: address), sentinel.member.id == id,
       sentinel.named == master.port,
       sentinel.commandFailover() == nil, let settings = servers?.scenario.settings
     else { return }
     if settings.repointsReplicas { feed(.failoverAccepted(by: address, sentAt: now)) }
-    guard settings.hostLossMilliseconds > 0, settings.durability != .async else { return }
-    for replica in replicas.compactMap(node(at:)) where replica.isResponsive {
-      replica.isPaused = true
-      after(Self.replicaPauseMilliseconds) { replica.isPaused = false }
+    guard let pause = pause?.ifNeeded(areWritesReplicated: settings.durability != .async) else {
+      return
+    }
+    let flag = pause.command.contains("WRITE") ? \ModelNode.isWritePaused : \.isPaused
+    let (start, end) = (pause.delayMilliseconds, pause.delayMilliseconds + pause.milliseconds)
+    for node in pause.nodes.compactMap(node(at:)) where node.isResponsive {
+      after(start...start) { node[keyPath: flag] = node.isAlive }
+      after(end...end + Self.redisTickMilliseconds) { node[keyPath: flag] = false }
     }
   }
 

@@ -145,8 +145,8 @@ final class ModelDeployment {
       case .probe(let address, _): probe(address)
       case .pollSentinel(let address, let withLists):
         poll(address, withLists)
-      case .failOver(let address, let id, let master, let replicas):
-        after(0...3) { self.failOver(at: address, id: id, from: master, pausing: replicas) }
+      case .failOver(let address, let id, let master, let pause):
+        after(0...3) { self.failOver(at: address, id: id, from: master, pause: pause) }
       case .repoint(let repointing): after(1...4) { self.repoint(repointing) }
       case .queryLink(let query): after(0...2) { self.answer(query) }
       case .setPace(let pace): self.pace = pace

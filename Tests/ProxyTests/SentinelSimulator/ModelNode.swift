@@ -25,6 +25,8 @@ final class ModelNode {
       if oldValue, !isPaused, isResponsive { runWaiting() }
     }
   }
+  /// `CLIENT PAUSE WRITE` on a master that rejects writes anyway: the sentinels' messages wait.
+  var isWritePaused = false
   /// Whether its host is off the network, so that nothing is refused or acknowledged.
   var isHostLost = false
   var isLoading = false

@@ -26,9 +26,6 @@ extension SentinelHandover {
     }
   }
 
-  /// Daemons stop sending writes when the leader announces its failover. This lets their last
-  /// writes finish, and ends before the leader's third tick promotes a replica.
-  private static let fenceTime = Duration.milliseconds(50)
   /// Lets daemons read the old master's last replies, and the other sentinels see the new master.
   private static let drainTime = Duration.seconds(1)
 
@@ -37,7 +34,7 @@ extension SentinelHandover {
   package mutating func finish(until deadline: ContinuousClock.Instant) async throws -> NodeAddress
   {
     if !pausesFirst, freeze != .unavailable {
-      try await Task.sleep(for: Self.fenceTime)
+      try await Task.sleep(for: .milliseconds(FailoverPause.fenceMilliseconds))
       try? await pause()
     }
     var others = Replicas.untouched

@@ -218,16 +218,19 @@ struct FastFailover {
   ) {
     (count, requestedGeneration, lostSince) = (count + 1, generation.number, nil)
     let name = input.names.name(of: generation.address, at: sentinel.record)
-    let replicas = ReplicaSelection(input).candidates
-    // A master with a disk error still sends the sentinels' messages to its replicas.
-    let areLevel =
-      !generation.lastIdentity.hasDiskError
-      && Set(replicas.map { input.nodes[$0]?.identity?.offset }).count == 1
+    let pause = Self.pause(replacing: generation, input)
     effects.append(
-      .failOver(
-        at: sentinel.record.address, id: sentinel.id, from: name,
-        interchangeableReplicas: areLevel ? replicas : []))
+      .failOver(at: sentinel.record.address, id: sentinel.id, from: name, pause: pause))
     effects.log(.fastFailoverRequested(generation.address, sentinel: sentinel.record.address))
+  }
+
+  private static func pause(replacing generation: Generation, _ input: TrackerInput)
+    -> FailoverPause?
+  {
+    if generation.lastIdentity.hasDiskError { return .master(generation.address) }
+    let replicas = ReplicaSelection(input).candidates
+    let areLevel = Set(replicas.map { input.nodes[$0]?.identity?.offset }).count == 1
+    return areLevel ? .replicas(replicas) : nil
   }
 
   /// All hosts ask the sentinel with the lowest MYID, because two leaders may promote two nodes. A
