@@ -56,12 +56,13 @@ import Testing
     #expect(configuration.inNamespace(command) == command)
   }
 
-  @Test(arguments: [false, true])
-  func aLoginRecordsWhetherTheAppHasRememberMeCookies(hasCookies: Bool) throws {
+  @Test(arguments: [false, true], [false, true])
+  func aLoginRecordsWhetherTheAppHasRememberMeCookies(hasCookies: Bool, hasHook: Bool) throws {
     var settings = WebSessionSettings()
     if hasCookies { settings.rememberMeCookies = [settings.cookie] }
+    if hasHook { settings.invalidateRememberMeTokens = { _ in } }
     let options = try settings.options(user: "ann", address: nil, userAgent: nil, lifetime: nil)
-    #expect(options.meta == (hasCookies ? #"{"remember_me":true}"# : "{}"))
+    #expect(options.meta == (hasCookies || hasHook ? #"{"remember_me":true}"# : "{}"))
   }
 
   @Test func warnsOnceAboutADatabaseNumber() throws {

@@ -98,8 +98,8 @@ public struct WebSessionSettings: Sendable {
     var options = SessionOptions(
       user: user, idle: idle.map { min($0, absolute) }, absolute: absolute, address: address)
     guard user != nil else { return options }
-    options.meta = SessionDevice.meta(
-      userAgent: userAgent, hasRememberMe: !rememberMeCookies.isEmpty)
+    let hasRememberMe = !rememberMeCookies.isEmpty || invalidateRememberMeTokens != nil
+    options.meta = SessionDevice.meta(userAgent: userAgent, hasRememberMe: hasRememberMe)
     options.limit = limit.map { ($0, limitPolicy) }
     if binding != .off {
       guard let address else { throw WebSessionError.missingAddress }
