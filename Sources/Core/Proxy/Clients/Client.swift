@@ -105,6 +105,7 @@ package final class Client {
   var deferred = DeferredSummary()
   var pinned = Pinned()
   var sessionRuns = SessionRuns()
+  var awaitsOnlySessionCommands: Bool { order.outstanding == sessionRuns.count }
   var clusterRole = ClusterRole.none
 
   // MARK: Input and output (Worker)

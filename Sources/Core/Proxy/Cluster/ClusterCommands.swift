@@ -53,7 +53,7 @@ struct ClusterCommands: WorkerComponent {
     case .local: return bindToHome(client)
     // The session runner decides what may follow other session commands.
     case .session
-    where !client.sessionRuns.isEmpty && client.sessionRuns.count == client.order.outstanding
+    where !client.sessionRuns.isEmpty && client.awaitsOnlySessionCommands
       && client.upstream.isUsable:
       return nil
     case .session, .pinnedOnly: return client.order.isSettled ? bindToHome(client) : .wait(.settle)

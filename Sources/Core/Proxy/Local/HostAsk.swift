@@ -13,16 +13,15 @@ package struct HostAsk: Sendable, Equatable {
   package let peer: Peer?
   /// The client's protocol version.
   package let version: RESPVersion
-  /// The command's arguments.
-  package var arguments: [[UInt8]]
-  /// Whether the command is a `SESSION.UNLOCK` that Redis has already executed.
-  package var isExecuted = false
-  /// Set instead of ``arguments`` to take or end a turn.
-  package var turn: TurnRequest?
-  /// Set instead of ``arguments`` to name a lock's user. There is no answer.
-  package var user: LockUser?
-  /// Set instead of ``arguments`` to report a save that has found the lock held.
-  package var save: BlockedSave?
+  package let question: HostQuestion
+
+  /// The arguments of a command; otherwise empty.
+  package var arguments: [[UInt8]] { if case .command(let given) = question { given } else { [] } }
+
+  init(_ question: HostQuestion, of client: Client, at position: UInt64) {
+    (self.client, self.position, self.question) = (client.id, position, question)
+    (peer, version) = (client.peer, client.version)
+  }
 }
 
 extension LockTable {
@@ -31,10 +30,14 @@ extension LockTable {
     _ ask: HostAsk, of client: LockClient, nowMilliseconds now: Int64,
     random: inout some RandomNumberGenerator
   ) {
-    if let user = ask.user { return note(user) }
-    if let save = ask.save { return execute(save, of: client, nowMilliseconds: now) }
-    if let turn = ask.turn { return execute(turn, of: client, nowMilliseconds: now) }
-    execute(
-      ask.arguments, of: client, isExecuted: ask.isExecuted, nowMilliseconds: now, random: &random)
+    switch ask.question {
+    case .command(let arguments):
+      execute(arguments, of: client, isExecuted: false, nowMilliseconds: now, random: &random)
+    case .executedUnlock(let arguments):
+      execute(arguments, of: client, isExecuted: true, nowMilliseconds: now, random: &random)
+    case .turn(let turn): execute(turn, of: client, nowMilliseconds: now)
+    case .user(let user): note(user)
+    case .save(let save): execute(save, of: client, nowMilliseconds: now)
+    }
   }
 }

@@ -35,17 +35,9 @@ struct HostCommands: WorkerComponent {
   }
 
   /// Passes a question of a client's command at this position to the lock queue.
-  func ask(_ question: SessionOpening.Question, of client: Client, _ position: UInt64) {
-    var ask = HostAsk(
-      client: client.id, position: position, peer: client.peer, version: client.version,
-      arguments: [])
-    switch question {
-    case .lock(let arguments): (ask.arguments, client.hasLocks) = (arguments, true)
-    case .turn(let turn): ask.turn = turn
-    case .user(let user): ask.user = user
-    case .save(let save): ask.save = save
-    }
-    context.outbox.append(.lock(ask))
+  func ask(_ question: HostQuestion, of client: Client, _ position: UInt64) {
+    if case .command = question { client.hasLocks = true }
+    context.outbox.append(.lock(HostAsk(question, of: client, at: position)))
   }
 
   /// Passes the lock release of a `SESSION.SET` to the lock queue. The reply waits for the release,
@@ -55,10 +47,9 @@ struct HostCommands: WorkerComponent {
     // A release must be as durable as the grant, which ignores the connection's own durability
     // setting. So the lock table repeats the release.
     let isFinal = release.isExecuted && !client.hasOwnDurability
-    let ask = HostAsk(
-      client: client.id, position: position, peer: client.peer, version: client.version,
-      arguments: release.arguments, isExecuted: isFinal)
-    context.outbox.append(.lock(ask))
+    let question: HostQuestion =
+      isFinal ? .executedUnlock(release.arguments) : .command(release.arguments)
+    context.outbox.append(.lock(HostAsk(question, of: client, at: position)))
   }
 
   func handleConsole(_ client: Client, _ arguments: RequestArguments) -> Disposition {
@@ -78,9 +69,9 @@ struct HostCommands: WorkerComponent {
       return .done
     }
     guard client.order.isSettled else { return .wait(.settle) }
-    var question = beginHostAsk(client, arguments.copied)
-    question.arguments = ["CLIENT", "LIST", filter.text].map { Array($0.utf8) }
-    context.outbox.append(.console(question))
+    let position = beginHostAsk(client, arguments.copied).position
+    let question = HostQuestion.command(["CLIENT", "LIST", filter.text].map { Array($0.utf8) })
+    context.outbox.append(.console(HostAsk(question, of: client, at: position)))
     return .doneBefore(.settle)
   }
 
@@ -94,9 +85,7 @@ struct HostCommands: WorkerComponent {
     run.wait = .host
     run.arguments = arguments
     client.sessionRuns.append(run, at: position)
-    return HostAsk(
-      client: client.id, position: position, peer: client.peer, version: client.version,
-      arguments: run.arguments)
+    return HostAsk(.command(arguments), of: client, at: position)
   }
 
   /// Hands over a client whose last command the host has not answered. Returns false if it cannot.

@@ -163,7 +163,7 @@ extension SessionRunner {
     let isInOrder =
       clusterCalls == nil
       ? link != nil && (client.sessionLink === link || client.link === link)
-      : client.order.outstanding == runs.count
+      : client.awaitsOnlySessionCommands
     guard isInOrder, client.dedicatedLink == nil else { return false }
     if runs.isEmpty { return true }
     // Each session command may need a further call.

@@ -77,7 +77,7 @@ extension SessionRunner {
       (run.opening, run.savedReply) = (nil, reply)
       if let release { hostCommands.ask(release, of: client, position) }
       // The client's next command must not find the lock busy.
-      if case .lock = release { return }
+      if case .command = release { return }
       finishRun(client, position, run, reply)
     }
   }

@@ -8,21 +8,13 @@ import RESP
 /// id was replaced during the wait, the request gets that first read, which was made while the id
 /// was valid. It never sees data that was stored under the new id.
 package struct SessionOpening: Sendable {
-  /// What to ask or tell the host.
-  package enum Question: Sendable, Equatable {
-    case lock([[UInt8]])
-    case turn(TurnRequest)
-    case user(LockUser)
-    case save(BlockedSave)
-  }
-
   package enum Action: Sendable, Equatable {
     /// Run a copy of ``SessionOpening/read``, and pass its reply to ``readFinished(_:at:)``.
     case read
     /// Pass the host's answer to ``answered(_:at:)``.
-    case ask(Question)
+    case ask(HostQuestion)
     /// Reply to the client, after giving back a lock or turn that it has no use for.
-    case reply(SessionReply, release: Question?)
+    case reply(SessionReply, release: HostQuestion?)
   }
 
   package struct Moment: Sendable {
@@ -96,7 +88,7 @@ package struct SessionOpening: Sendable {
 
   package var firstActions: [Action] {
     switch claim {
-    case .lock(let lock): [.ask(.lock(lock.lock)), .read]
+    case .lock(let lock): [.ask(.command(lock.lock)), .read]
     case .turn(let take, _): [.ask(.turn(take)), .read]
     }
   }
@@ -112,7 +104,7 @@ package struct SessionOpening: Sendable {
     switch (claim, reply) {
     case (.lock(let lock), _):
       if let wait = nextWait(after: reply, lock.waitMilliseconds, now) {
-        return ask(.lock(LockTable.waiting(lock.lock, milliseconds: wait)), now)
+        return ask(.command(LockTable.waiting(lock.lock, milliseconds: wait)), now)
       }
       let version = reply.field(LockOutcome.versionField)?.integerValue
       let token = reply.field("token")?.bulk
@@ -144,7 +136,7 @@ package struct SessionOpening: Sendable {
     return left <= 0 ? nil : isBusy ? wait : min(wait, left)
   }
 
-  private mutating func ask(_ question: Question, _ now: Moment) -> Action {
+  private mutating func ask(_ question: HostQuestion, _ now: Moment) -> Action {
     (answer, asked) = (nil, now)
     return .ask(question)
   }
@@ -172,9 +164,9 @@ package struct SessionOpening: Sendable {
 
   private func finish(_ found: SessionReply, token: [UInt8]?) -> Action {
     if case .fields = found { return .reply(Self.reply(found, token: token), release: nil) }
-    let release: Question? = token.map { token in
+    let release: HostQuestion? = token.map { token in
       switch claim {
-      case .lock(let lock): .lock(lock.unlocking(token))
+      case .lock(let lock): .command(lock.unlocking(token))
       case .turn(_, let end): .turn(end)
       }
     }

@@ -45,7 +45,7 @@ final class HostLocks: Sendable {
   ///   process is using it.
   func ask(_ ask: HostAsk, isInherited: Bool, from index: Int) {
     // This changes no deadline, so no worker needs to wake up.
-    if let user = ask.user { return state.withLockedValue { $0.table.note(user) } }
+    if case .user(let user) = ask.question { return state.withLockedValue { $0.table.note(user) } }
     var client = Self.client(ask.client, ask.peer, at: ask.position, from: index)
     client.isInherited = isInherited || Self.isGone(client)
     change(near: index) { table, now, random in
