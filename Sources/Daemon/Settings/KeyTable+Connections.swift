@@ -306,8 +306,8 @@ extension KeyTable {
       "Stop waiting for a slow replica while a healthy one has the write, and switch over from a "
         + "slow master.",
       details:
-        "Upgrade every daemon and guard first, and use the same value on every host. Slow nodes "
-        + "are reported without it too. See guides/failover.md in the manual."
+        "Use the same value on every host. Slow nodes are reported without it too. See "
+        + "guides/failover.md in the manual."
     ),
     Field(
       "repointReplicas", \.repointsReplicas, .flag,
