@@ -10,7 +10,7 @@ import TestSupport
 /// The real lock table, connected to a worker as in the daemon.
 final class SimulatedLocks {
   private let rig: Rig
-  private let minReplicas: Int?
+  private var availability: LockAvailability
   private var locks: LockTable
   private var random: SeededGenerator
   private var actions: [Action] = []
@@ -19,21 +19,19 @@ final class SimulatedLocks {
 
   init(_ rig: Rig, seed: UInt64) {
     self.rig = rig
-    minReplicas = rig.worker.configuration.replicasNeededToWrite
+    availability = LockAvailability(minReplicas: rig.worker.configuration.replicasNeededToWrite)
     locks = LockTable(LockConfiguration(), sessions: rig.worker.configuration.sessions)
     random = SeededGenerator(seed: seed)
     rig.onAction = { [weak self] in self?.actions.append($0) }
   }
 
-  func masterChanged(_ view: MasterView) {
-    locks.masterVerified(allowsLocks(view), nowMilliseconds: rig.now, random: &random)
-  }
+  func masterChanged(_ view: MasterView) { show(.master(view)) }
 
-  func clusterChanged(_ view: ClusterView) {
-    let allowed = view.shards.map(allowsLocks)
-    locks.shardsChanged(
-      isDown: { key in view.slots[HashSlot(key: key).index].map { !allowed[$0] } ?? true },
-      nowMilliseconds: rig.now, random: &random)
+  func clusterChanged(_ view: ClusterView) { show(.cluster(view)) }
+
+  private func show(_ view: LockAvailability.View) {
+    availability.view = view
+    availability.report(to: &locks, nowMilliseconds: rig.now, random: &random)
   }
 
   func step() {
@@ -63,9 +61,5 @@ final class SimulatedLocks {
       locks.answered(ticket, reply, nowMilliseconds: now, random: &random)
     default: break
     }
-  }
-
-  private func allowsLocks(_ view: MasterView) -> Bool {
-    view.allowsLocks && view.hasReplicas(atLeast: view.minReplicas(minReplicas))
   }
 }

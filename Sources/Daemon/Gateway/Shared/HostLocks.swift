@@ -9,20 +9,12 @@ import Sessions
 
 /// The host's lock queues, shared by all workers. Executes the actions that `LockTable` produces.
 final class HostLocks: Sendable {
-  private enum View {
-    case master(MasterView)
-    case cluster(ClusterView)
-  }
-
   private struct State {
     var table: LockTable
     var random = SystemRandomNumberGenerator()
     var workers: [NIOLoopBound<WorkerLoop>] = []
     var settling = SettlingProcesses()
-    var view: View?
-    var minReplicas: Int? = 0
-    /// What the table was last told about a cluster. It treats each report as a failover.
-    var shards: (slots: SlotMap, allowLocks: [Bool])?
+    var availability = LockAvailability(minReplicas: 0)
   }
 
   private let state: NIOLockedValueBox<State>
@@ -149,7 +141,7 @@ final class HostLocks: Sendable {
   func clusterChanged(_ view: ClusterView) { changeAvailability { $0.view = .cluster(view) } }
 
   func view(ofShard shard: Int?) -> MasterView {
-    switch state.withLockedValue({ $0.view }) {
+    switch state.withLockedValue({ $0.availability.view }) {
     case .master(let view): view
     case .cluster(let view): shard.flatMap { view.shards.dropFirst($0).first } ?? .initial
     case nil: .initial
@@ -159,28 +151,11 @@ final class HostLocks: Sendable {
   /// Sets how many replicas a master needs before locks are granted.
   func requireReplicas(_ count: Int?) { changeAvailability { $0.minReplicas = count } }
 
-  private func changeAvailability(_ update: (inout State) -> Void) {
+  private func changeAvailability(_ update: (inout LockAvailability) -> Void) {
     changeState(near: 0) { state in
-      update(&state)
-      let allowsLocks: @Sendable (MasterView) -> Bool = { [count = state.minReplicas] in
-        $0.grantsLocks(minReplicas: count)
-      }
-      let now = Self.nowMilliseconds
-      switch state.view {
-      case nil: break
-      case .master(let view):
-        state.table.masterVerified(allowsLocks(view), nowMilliseconds: now, random: &state.random)
-      case .cluster(let view):
-        let allowed = view.shards.map(allowsLocks)
-        guard state.shards?.allowLocks != allowed || state.shards?.slots != view.slots else {
-          break
-        }
-        state.shards = (view.slots, allowed)
-        let isDown: @Sendable ([UInt8]) -> Bool = { key in
-          view.slots[HashSlot(key: key).index].map { !allowed[$0] } ?? true
-        }
-        state.table.shardsChanged(isDown: isDown, nowMilliseconds: now, random: &state.random)
-      }
+      update(&state.availability)
+      state.availability.report(
+        to: &state.table, nowMilliseconds: Self.nowMilliseconds, random: &state.random)
     }
   }
 
