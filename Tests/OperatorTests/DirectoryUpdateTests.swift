@@ -53,7 +53,7 @@ struct GeneratedFixture {
 
 /// `holdfast generate` on an existing directory.
 struct DirectoryUpdateTests {
-  static let releases = [nil, "1.1.0", "1.2.0", "1.3.0"]
+  static let releases = [nil, "1.1.0", "1.2.0", "1.3.0", "2.0.0"]
 
   @Test(arguments: [false, true], releases)
   func keepsSecretsAndEdits(isCluster: Bool, release: String?) throws {

@@ -46,6 +46,12 @@ class ContentsTest < Minitest::Test
     end
   end
 
+  def test_reads_the_key_types_that_version_two_stored
+    stored = JSON.parse('{"cart":{"items":[{"7":"é","note":1}]},"holdfast.keys.cart":"813205e0:si-"}')
+    expected = { 'cart' => { items: [{ 7 => 'é', 'note' => 1 }] } }
+    assert_equal expected.inspect, Sessions::KeyTypes.decode(stored, {}).inspect
+  end
+
   def test_every_change_in_place_is_stored
     changes = [->(cart) { cart['a'] << 'x' }, ->(cart) { cart['b'].first['c'] = 1.0 },
                ->(cart) { cart['a'] = cart.delete('a') }]
