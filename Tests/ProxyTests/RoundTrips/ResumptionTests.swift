@@ -5,6 +5,8 @@ import RedisLab
 import TestSupport
 import Testing
 
+@testable import Proxy
+
 /// A command that a failover has delayed continues when the master is back, not at its deadline.
 @Suite(.needsRedis) struct ResumptionTests {
   private static let earlier = [
@@ -39,6 +41,31 @@ import Testing
         #expect(
           replies.allSatisfy { $0.first?.hasPrefix("-") == false },
           "shard \(shard), seed \(seed): \(replies)")
+      }
+    }
+  }
+
+  @Test(arguments: SteppedHost.Mode.allCases, TestRun.seeds(1...3))
+  func theFailoverReportCountsItsWaitOnce(mode: SteppedHost.Mode, seed: UInt64) async throws {
+    try await SteppedHost.with(mode) { host in
+      var random = SeededGenerator(seed: seed)
+      let waited = {
+        host.rig.worker.router.upstreams.flatMap(\.meter.failover.waits).count { $0 >= 490 }
+      }
+      for (number, line) in (Self.earlier + Self.later).shuffled(using: &random).enumerated() {
+        let (client, id) = (host.rig.connect(), "the-delayed-session-\(seed)-\(number)")
+        host.call("SESSION.CREATE a ID \(id)")
+        host.pass(milliseconds: 100)
+        let before = waited()
+        let own = host.shards.indices.filter { host.shards[$0] === host.shard(of: id) }
+        let lost = Bool.random(using: &random) ? own : nil
+        host.loseMasters(lost)
+        host.rig.push(client, line.replacing("ID", with: id))
+        host.pass(milliseconds: 500)
+        host.failOver(lost)
+        host.pass(milliseconds: 200)
+        #expect(client.replies().first?.hasPrefix("-") == false, "\(line), seed \(seed)")
+        #expect(waited() - before == 1, "\(line), seed \(seed)")
       }
     }
   }

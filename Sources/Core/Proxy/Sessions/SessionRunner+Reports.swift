@@ -5,6 +5,23 @@ import Sessions
 // What operators learn about session commands. Only a client's final reply is reported, because an
 // attempt that is repeated has not failed.
 extension SessionRunner {
+  /// Counts the wait of a call that could not be sent, unless it is background work.
+  func endDelay(of run: SessionRun, _ client: Client, _ position: UInt64) {
+    // A routine renewal of the session lease takes at most one round.
+    guard let since = run.delayedSinceMilliseconds.take(), now - since > Barrier.sliceMilliseconds,
+      client.origin != .statistics
+    else { return }
+    switch run.purpose {
+    case .end, .cleanup, .keyFormat, .call: break
+    // The router counts a step once, however many shards have delayed it.
+    case .part(let part): part.request.awaitedTarget = part.target
+    case .client, .asked, .readAhead:
+      route(client).meter.waited(
+        .init(client: client.id, position: position), milliseconds: now - since, for: .master,
+        total: context.timeWaited(by: client, position))
+    }
+  }
+
   /// Counts an error with which the host has answered a command.
   func noteRefusal(_ reply: SessionReply, _ word: ErrorWord?, _ run: SessionRun, of client: Client)
   {

@@ -114,9 +114,11 @@ final class SessionRunner: WorkerComponent {
       // This keeps the client's later commands from overtaking the call.
       if client.sessionLink == nil { client.sessionLink = link }
       _ = context.deadline(of: client, position)
+      run.delayedSinceMilliseconds = run.delayedSinceMilliseconds ?? now
       backlog.wait(client, position)
       return
     }
+    if run.delayedSinceMilliseconds != nil { endDelay(of: run, client, position) }
     run.wait = .reply
     client.sessionLink = usual
     let link = run.isIsolated ? usual : upstream.writeLink(for: call, of: client) ?? usual
@@ -213,6 +215,7 @@ final class SessionRunner: WorkerComponent {
         guard let call = run.call else { continue }
         guard now < context.deadline(of: client, position), !route(client).view.isFailoverImpossible
         else {
+          endDelay(of: run, client, position)
           if !client.isInternal || client.origin == .callLane { route(client).meter.noMaster() }
           let upstream = route(client)
           let reason =
