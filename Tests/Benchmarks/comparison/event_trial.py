@@ -13,19 +13,19 @@ from typing import Any
 from apps import stop_and_check
 from hostlab import labs, oracle
 from hostlab.lab import HostLab, Setup
-from routine_events import EVENTS, Event
+from routine_events import Event
 from stage import Stage
 from topology import SERVER_TIMEOUT_MILLISECONDS
 
-from .guarded import EVENTS_WITH_GUARD, create_guarded
+from .guarded import EVENTS_WITH_GUARD, EVENTS_WITHOUT_GUARD, create_guarded
 
 TOPOLOGIES = ("Sentinel", "Cluster")
 INTERVAL_SECONDS = 0.1
 
 
-def measure(lab: HostLab, event: Event) -> dict[str, Any]:
+def measure(lab: HostLab, event: Event, is_recommended: bool) -> dict[str, Any]:
     lab.start_replicated()
-    stage = Stage(lab, lab.recommended_settings(), INTERVAL_SECONDS, event.needs_ballast)
+    stage = Stage(lab, lab.recommended_settings() if is_recommended else [], INTERVAL_SECONDS, event.needs_ballast)
     # Without this, every round would hit about the same point of the servers' ping period.
     time.sleep(random.Random(lab.setup.seed).random())
     began, clients = time.monotonic(), stage.app.clients
@@ -42,13 +42,14 @@ def measure(lab: HostLab, event: Event) -> dict[str, Any]:
 
 
 def main() -> None:
-    events, create = (EVENTS_WITH_GUARD, create_guarded) if "--guard" in sys.argv else (EVENTS, labs.create)
+    is_guarded = "--guard" in sys.argv
+    events, create = (EVENTS_WITH_GUARD, create_guarded) if is_guarded else (EVENTS_WITHOUT_GUARD, labs.create)
     event, number = events[sys.argv[2]], int(sys.argv[3])
     setup = Setup.for_round(number, is_cluster=sys.argv[1] == "Cluster",
                             timeout_milliseconds=SERVER_TIMEOUT_MILLISECONDS, has_small_disk=event.needs_small_disk)
     with create(setup) as lab:
         try:
-            print(json.dumps(measure(lab, event)))
+            print(json.dumps(measure(lab, event, is_recommended=is_guarded)))
         except RuntimeError as error:
             sys.exit(str(error))
 

@@ -4,16 +4,16 @@ import itertools
 from collections.abc import Collection
 
 from hostlab.oracle import ANOMALIES
-from routine_events import EVENTS, Event
+from routine_events import Event
 
 from .batch import Job, run_batch
 from .event_trial import TOPOLOGIES
-from .guarded import EVENTS_WITH_GUARD
+from .guarded import EVENTS_WITH_GUARD, EVENTS_WITHOUT_GUARD
 from .host_loss import in_namespace
 from .section import Options, Results, Section, paragraph, spread, table
 
 ROUNDS = 3
-# The events of `guarded-events` that the manual shows.
+# The events of `events` that the manual shows.
 HEADLINE_EVENTS = ("kill", "lost host", "switchover", "crash and restart", "rolling reboot", "replica stalls",
                    "full disk", "freeze")
 
@@ -62,7 +62,7 @@ def markdown(results: Results, omitted: Collection[str] = ()) -> str:
         "of any run.")
 
 
-ROUTINE_EVENTS = Section(lambda options: measure(options, EVENTS), markdown)
-GUARDED_EVENTS = Section(lambda options: measure(options, EVENTS_WITH_GUARD, "--guard"),
+ROUTINE_EVENTS = Section(lambda options: measure(options, EVENTS_WITHOUT_GUARD),
                          lambda results: markdown(results, HEADLINE_EVENTS),
                          headline=lambda results: _table(results, HEADLINE_EVENTS))
+GUARDED_EVENTS = Section(lambda options: measure(options, EVENTS_WITH_GUARD, "--guard"), markdown)

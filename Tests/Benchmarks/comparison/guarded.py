@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The labs and events of the section `guarded-events`, in which every node starts and stops through the guard."""
+"""The benchmarks' events, and the labs of `guarded-events`, in which every node starts and stops through the guard."""
 from collections.abc import Iterable
 from dataclasses import replace
 
@@ -77,8 +77,8 @@ def freeze(stage: Stage) -> None:
         stage.hold(FREEZE_SECONDS)
 
 
-EVENTS_WITH_GUARD = EVENTS | {
+EVENTS_WITHOUT_GUARD = EVENTS | {"freeze": Event(freeze, f"Master frozen for {FREEZE_SECONDS} s", is_crash=True)}
+EVENTS_WITH_GUARD = EVENTS_WITHOUT_GUARD | {
     "stop with a slow save": replace(EVENTS["stop with a slow save"], run=stop_and_save),
     "rolling reboot": replace(EVENTS["rolling reboot"], run=reboot_each_host),
-    "freeze": Event(freeze, f"Master frozen for {FREEZE_SECONDS} s", is_crash=True),
 }

@@ -13,7 +13,6 @@ from . import peers, server_files
 from .lab import Lab, ask, info
 from .load import VALUE_BYTES
 from .section import Options, Results, Section, paragraph, progress, spread, table
-from .variations import ASYNCHRONOUS
 
 ROUNDS = 7
 KEYS = 100_000
@@ -105,7 +104,8 @@ def measure(options: Options) -> Results:
     with Lab(server_files.minimal(30_000)) as lab:
         lab.start_replicated()
         fill(lab.master_address())
-        proxies = [("Holdfast", lab.start_recommended()), (VARIATION, lab.start_recommended("async", ASYNCHRONOUS)),
+        proxies = [("Holdfast", lab.start_holdfastd()),
+                   (VARIATION, lab.start_holdfastd("async", ["durability.mode=async"])),
                    ("nutcracker", peers.start_nutcracker(lab)),
                    ("HAProxy", peers.start_haproxy(lab, nodes=[lab.master_address()])),
                    ("Floor", peers.start_floor(lab))]
