@@ -58,8 +58,8 @@ final class SessionRun {
   var leadReplies: Int?
   /// Nil until something delays the command.
   var deadlineMilliseconds: Int64?
-  /// Since when its next call could not be sent.
-  var delayedSinceMilliseconds: Int64?
+  /// Since when, in milliseconds, and why its next call could not be sent.
+  var delay: (since: Int64, reason: WaitTimes.Reason)?
   /// The generation that the call's script was loaded in for this call.
   var loadedGeneration: UInt64?
   /// The generation of the master that had executed all its writes when it asked for replicas.

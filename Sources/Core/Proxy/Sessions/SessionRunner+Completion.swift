@@ -6,6 +6,7 @@ import Sessions
 // The end of a session command: its reply, and the revocations that it leaves to be enforced.
 extension SessionRunner {
   func finishRun(_ client: Client, _ position: UInt64, _ run: SessionRun, _ answer: SessionReply) {
+    if run.delay != nil { endDelay(of: run, client, position) }
     if let activation = run.operation?.activation {
       let linkChoice = client.linkChoice % configuration.linksPerGroup
       backlog.queueActivation(activation, linkChoice: linkChoice)

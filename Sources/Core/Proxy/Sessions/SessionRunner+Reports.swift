@@ -8,18 +8,21 @@ extension SessionRunner {
   /// Counts the wait of a call that could not be sent, unless it is background work.
   func endDelay(of run: SessionRun, _ client: Client, _ position: UInt64) {
     // A routine renewal of the session lease takes at most one round.
-    guard let since = run.delayedSinceMilliseconds.take(), now - since > Barrier.sliceMilliseconds,
-      client.origin != .statistics
-    else { return }
-    switch run.purpose {
-    case .end, .cleanup, .keyFormat, .call: break
-    // The router counts a step once, however many shards have delayed it.
-    case .part(let part): part.request.awaitedTarget = part.target
-    case .client, .asked, .readAhead:
-      route(client).meter.waited(
-        .init(client: client.id, position: position), milliseconds: now - since, for: .master,
-        total: context.timeWaited(by: client, position))
+    guard let delay = run.delay.take(), now - delay.since > Barrier.sliceMilliseconds else {
+      return
     }
+    switch run.origin.purpose {
+    case .end, .cleanup, .keyFormat, .call, .part: return
+    case .client, .asked, .readAhead: break
+    }
+    if case .part(let part) = run.purpose {
+      // The router counts a step once, however many shards have delayed it.
+      part.request.awaitedTarget = part.target
+      return
+    }
+    route(client).meter.waited(
+      .init(client: client.id, position: position), milliseconds: now - delay.since,
+      for: delay.reason, total: context.timeWaited(by: client, position))
   }
 
   /// Counts an error with which the host has answered a command.

@@ -114,11 +114,11 @@ final class SessionRunner: WorkerComponent {
       // This keeps the client's later commands from overtaking the call.
       if client.sessionLink == nil { client.sessionLink = link }
       _ = context.deadline(of: client, position)
-      run.delayedSinceMilliseconds = run.delayedSinceMilliseconds ?? now
+      if run.delay == nil { run.delay = (now, upstream.view.isFenced ? .fence : .master) }
       backlog.wait(client, position)
       return
     }
-    if run.delayedSinceMilliseconds != nil { endDelay(of: run, client, position) }
+    if run.delay != nil { endDelay(of: run, client, position) }
     run.wait = .reply
     client.sessionLink = usual
     let link = run.isIsolated ? usual : upstream.writeLink(for: call, of: client) ?? usual
@@ -215,7 +215,6 @@ final class SessionRunner: WorkerComponent {
         guard let call = run.call else { continue }
         guard now < context.deadline(of: client, position), !route(client).view.isFailoverImpossible
         else {
-          endDelay(of: run, client, position)
           if !client.isInternal || client.origin == .callLane { route(client).meter.noMaster() }
           let upstream = route(client)
           let reason =
