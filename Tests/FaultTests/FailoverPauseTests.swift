@@ -41,6 +41,8 @@ struct FailoverPauseTests {
       defer { publisher.cancel() }
       try await old.failSnapshots()
       try await daemon.waitUntilServing(insteadOf: old)
+      let calls = try await old.info("commandstats")
+      #expect(calls["cmdstat_client|pause"]?.hasPrefix("calls=1,") == true)
       #expect(try await client.command("INCR", "n") == .integer(2))
       let new = try await lab.masterAgreed(with: daemon)
       #expect(try await new.info("stats")["sync_full"] == "0")

@@ -33,8 +33,8 @@ package struct Permission: Sendable, Hashable {
 
   package static let clusterFailover = Permission("CLUSTER FAILOVER", ["invalid"])
 
-  /// Fast failover pauses a restarted master. With Sentinel, it also pauses the replicas to
-  /// shorten the failover. Fast failover also works without this permission.
+  /// Fast failover pauses a restarted master. With Sentinel, it also sends a `FailoverPause`.
+  /// Fast failover works without this permission too.
   package static let clientPause = Permission("CLIENT PAUSE", ["invalid"])
 
   static let clientKill = Permission("CLIENT KILL", ["TYPE", "invalid"])
