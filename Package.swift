@@ -340,7 +340,7 @@ let package = Package(
       name: "FaultTests",
       dependencies: [
         "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "Scenarios", "Monitor",
-        "TestSupport",
+        "TestSupport", "Wording",
       ],
       swiftSettings: strict),
   ],

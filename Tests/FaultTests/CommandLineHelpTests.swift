@@ -2,13 +2,14 @@
 import RedisLab
 import TestSupport
 import Testing
+import Wording
 
 /// Help, usage errors and completions of the real executable.
 @Suite(.faultTest) struct CommandLineHelpTests {
   @Test(
     arguments: [
-      ("", 0, "SESSION SUBCOMMANDS:"), ("--socket /s --version", 0, "holdfast 1."),
-      ("version", 0, "holdfast 1."), ("help top", 0, "--interval <seconds>"),
+      ("", 0, "SESSION SUBCOMMANDS:"), ("--socket /s --version", 0, "holdfast \(productVersion) "),
+      ("version", 0, "holdfast \(productVersion) "), ("help top", 0, "--interval <seconds>"),
       ("sessions help list", 0, "holdfast sessions list <user>"), ("sessions", 0, "logout"),
       ("sessions list -h", 0, "holdfast sessions list <user>"), ("top -?", 0, "--once"),
       ("top --usage", 0, "--once"), ("events --count", 64, "Missing value for '--count"),
