@@ -38,7 +38,10 @@ struct SentinelLossTests {
 
   @Test("Sentinels die one by one: no request notices; then the master: NOMASTER, with the reason")
   func oneByOne() async throws {
-    try await withLab(.quickToFailOver(), arguments: setting("failover.waitMilliseconds=4000")) {
+    // Sentinel promotes no replica whose link has been down for ten times its timeout, and the
+    // outage below takes 8 to 14 s.
+    let options = TopologyOptions { $0.downAfterMilliseconds = 3000 }
+    try await withLab(options, arguments: setting("failover.waitMilliseconds=4000")) {
       lab, daemon in
       let master = lab.initialMaster
       let history = try await Load.on(daemon) { load in
