@@ -8,7 +8,7 @@ import ServiceLifecycle
 import Synchronization
 import Systemd
 
-/// Keeps the workers' configuration in line with the ``ReplayTrust``, which needs the nodes' ACLs.
+/// Keeps the workers' configuration in line with the `ReplayTrust`, which needs the nodes' ACLs.
 package final class ReplayWatch: Sendable {
   private static let part = "aof-replay"
 

@@ -33,7 +33,7 @@ extension NodeFile {
     ["replicaof", "slaveof"].contains(splitDirective(line).first?.lowercased())
   }
 
-  /// Sets or renews the ``GuardMark``.
+  /// Sets or renews the `GuardMark`.
   func mark(at unixSeconds: UInt32, isSuccessor: Bool = false) throws {
     let mark = GuardMark.text(at: unixSeconds)
     let title = self[GuardMark.parameter] ?? Self.defaultTitle
