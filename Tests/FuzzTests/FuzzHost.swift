@@ -299,6 +299,8 @@ extension ProxyConfiguration {
     sessions.compressionBytesMin = random.pick([10, 1024])
     sessions.confirmationMilliseconds = random.pick([10, 100])
     guard isCluster else { return countsCrossSlot = sessions.database == 1 && rewrites != nil }
+    // A cluster's clients often wait for their earlier commands, so few are in flight together.
+    if inFlightMax == 20 { inFlightMax = 6 }
     let crossesSlots = sessions.idStorage == .plain
     cluster = ClusterOptions(
       foldsDatabases: random.chance(50), splitsTransactions: crossesSlots,
