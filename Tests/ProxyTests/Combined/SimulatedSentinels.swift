@@ -42,8 +42,17 @@ final class SimulatedSentinels: SimulatedDeployment {
     return replicas.allSatisfy { $0.master == master.port && $0.isInSync }
       && model.sentinels.allSatisfy { sentinel in
         guard sentinel.isAlive, !sentinel.isHostLost else { return true }
-        return sentinel.step == nil && sentinel.named == master.port
+        return sentinel.step == nil && (sentinel.named == master.port || isOutvoted(sentinel))
       }
+  }
+
+  /// Whether it names another master than all others, at their epoch. That happens to a leader that
+  /// died before it announced its promotion. A sentinel adopts only a higher epoch (`sentinel.c`,
+  /// `sentinelProcessHelloMessage`), so waiting does not help.
+  private func isOutvoted(_ sentinel: ModelSentinel) -> Bool {
+    model.sentinels.allSatisfy {
+      $0 === sentinel || $0.configEpoch == sentinel.configEpoch && $0.named == model.master?.port
+    }
   }
 
   /// Whether a new replica's master died before any sentinel had discovered the replica.
