@@ -11,10 +11,11 @@ struct KeyOperation: Sendable, CustomStringConvertible {
     /// Only for the final value: an earlier read may see a write that a failover discards.
     case get
 
-    var isIdempotent: Bool {
+    /// Whether a lost reply causes no `UNCERTAIN`, as with the default `replay: strict`.
+    var survivesLostReply: Bool {
       switch self {
-      case .set, .delete, .get: true
-      case .setIfAbsent, .setIfPresent, .increment: false
+      case .set, .get: true
+      case .setIfAbsent, .setIfPresent, .delete, .increment: false
       }
     }
 
@@ -45,8 +46,6 @@ struct KeyOperation: Sendable, CustomStringConvertible {
   enum Effect {
     /// It ran once before it was answered, and with this reply.
     case certain
-    /// It ran at most once, before it was answered.
-    case possible
     /// It ran at most once, perhaps after it was answered.
     case unknown
     /// It changed nothing. Like a read, it may have seen a write that a failover discarded.
@@ -61,9 +60,7 @@ struct KeyOperation: Sendable, CustomStringConvertible {
   var effect: Effect {
     switch (command, reply) {
     case (_, .error): ["UNCERTAIN", "UNREPLICATED"].contains(reply.errorWord) ? .unknown : .refused
-    case (.setIfAbsent, .null), (.setIfPresent, .null): .refused
-    // The daemon also answers 0 if the key was deleted and the reply was lost.
-    case (.delete, .integer(0)): .possible
+    case (.setIfAbsent, .null), (.setIfPresent, .null), (.delete, .integer(0)): .refused
     default: .certain
     }
   }

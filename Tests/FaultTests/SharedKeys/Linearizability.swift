@@ -19,7 +19,7 @@ enum Linearizability: Equatable {
 
   /// - Parameter history: The operations, in any order, on a key that did not exist before.
   static func check(_ history: [KeyOperation], statesMax: Int = 500_000) -> Self {
-    let answered = history.filter { $0.effect == .certain || $0.effect == .possible }
+    let answered = history.filter { $0.effect == .certain }
       .sorted { $0.period.upperBound < $1.period.upperBound }
     let operations = answered + history.filter { $0.effect == .unknown }
     let pending = pendingOperations(operations, answeredCount: answered.count)
@@ -41,7 +41,7 @@ enum Linearizability: Equatable {
     var advanced = state
     advanced.next += 1
     if advanced.applied.remove(state.next) != nil { return [advanced] }
-    var states = operations[state.next].effect == .possible ? [advanced] : []
+    var states: [State] = []
     for index in pending where !state.applied.contains(index) {
       let operation = operations[index]
       let (reply, value) = operation.command.run(on: state.value)

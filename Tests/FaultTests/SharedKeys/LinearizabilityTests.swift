@@ -25,12 +25,10 @@ import Testing
     #expect(check(set, other, (.get, .text("10"), 6...7)) == .violated(at: .seconds(7)))
   }
 
-  @Test func aDeleteThatReturnsZeroMayHaveRunOnce() {
+  @Test func aDeleteThatReturnsZeroHasDeletedNothing() {
     let grant = { (time: Int) -> Row in (.setIfAbsent(1), .okay, time...time) }
-    let release: Row = (.delete, .integer(0), 1...5)
-    #expect(check(grant(0), release, grant(2)) == .holds)
-    #expect(check(grant(0), release, grant(2), grant(6)) == .violated(at: .seconds(6)))
-    #expect(check(grant(0), release, (.increment, .integer(2), 6...6), grant(7)) != .holds)
+    #expect(check(grant(0), (.delete, .integer(1), 1...5), grant(2)) == .holds)
+    #expect(check(grant(0), (.delete, .integer(0), 1...5), grant(2)) == .violated(at: .seconds(2)))
   }
 
   @Test func anUncertainWriteRunsAtMostOnceAndPerhapsLate() {

@@ -56,7 +56,8 @@ private final class SharedKeyLoad: Sendable {
         // The test's own load decides whether a pause may last until the deadline.
         let hasTimedOut = sent.duration(to: .now) >= guarantees.deadline
         expectInTime(
-          hasTimedOut || code == "UNCERTAIN" && !command.isIdempotent, "\(command) got \(reply)")
+          hasTimedOut || code == "UNCERTAIN" && !command.survivesLostReply,
+          "\(command) got \(reply)")
       } else {
         progress.withLock { $0[number, default: 0] += 1 }
       }
