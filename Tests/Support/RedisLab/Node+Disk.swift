@@ -8,8 +8,8 @@ extension Node {
     let snapshot = try await snapshotPath()
     try? FileManager.default.removeItem(atPath: snapshot)
     try FileManager.default.createDirectory(atPath: snapshot, withIntermediateDirectories: false)
-    try await query(["CONFIG", "SET", "save", "3600 1"])
-    try await query(["BGSAVE", "SCHEDULE"])
+    try await require(["CONFIG", "SET", "save", "3600 1"])
+    try await require(["BGSAVE", "SCHEDULE"])
     try await eventually("a failed snapshot") {
       try await self.info("persistence")["rdb_last_bgsave_status"] == "err"
     }
@@ -17,11 +17,11 @@ extension Node {
 
   package func allowSnapshots() async throws {
     try FileManager.default.removeItem(atPath: await snapshotPath())
-    try await query(["CONFIG", "SET", "save", ""])
+    try await require(["CONFIG", "SET", "save", ""])
   }
 
   private func snapshotPath() async throws -> String {
-    guard let directory = try await query(["CONFIG", "GET", "dir"]).elements?.last?.text else {
+    guard let directory = try await require(["CONFIG", "GET", "dir"]).elements?.last?.text else {
       throw LabError.failed("\(self) does not name its directory")
     }
     return "\(directory)/dump.rdb"

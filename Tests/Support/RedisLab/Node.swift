@@ -135,6 +135,14 @@ package final class Node: Sendable, CustomStringConvertible {
     }
   }
 
+  /// Like ``query(_:timeoutMilliseconds:)``, but throws an error reply.
+  @discardableResult
+  func require(_ arguments: [String]) async throws -> RESPValue {
+    let reply = try await query(arguments, timeoutMilliseconds: 30_000)
+    guard case .error(let text) = reply else { return reply }
+    throw LabError.failed("\(self): \(arguments.prefix(2).joined(separator: " ")): \(text)")
+  }
+
   /// The blocking form of ``query(_:timeoutMilliseconds:)``.
   package func queryBlocking(
     _ arguments: [String], timeoutMilliseconds: Int = 5000

@@ -229,13 +229,5 @@ package final class RedisCluster: Sendable {
 }
 
 extension Node {
-  /// Like ``query(_:timeoutMilliseconds:)``, but throws an error reply.
-  @discardableResult
-  func require(_ arguments: [String]) async throws -> RESPValue {
-    let reply = try await query(arguments, timeoutMilliseconds: 30_000)
-    guard case .error(let text) = reply else { return reply }
-    throw LabError.failed("\(self): \(arguments.prefix(2).joined(separator: " ")): \(text)")
-  }
-
   func clusterID() async throws -> String { try await require(["CLUSTER", "MYID"]).text ?? "" }
 }
