@@ -3,6 +3,17 @@
 # The Swift builds of the demo, the tests, the benchmarks and the packages. Sourced by lib.sh. A function that builds
 # takes the options of `swift build`. Building the same directory with other flags would recompile everything.
 
+# swiftpm COMMAND...: runs a SwiftPM command without the variables in which the tests' callers differ. SwiftPM caches
+# manifests by the whole environment, and would compile all of them again for each caller.
+swiftpm() {
+  local name unused=()
+  for name in "${!HOLDFAST_@}" "${!APP_@}" "${!PYTHON@}" TEST_PACKAGE PORT REDIS_PORT LC_CTYPE PWD OLDPWD SHLVL _; do
+    unused+=(-u "$name")
+  done
+  # Huge pages and a larger cache of freed blocks save the compiler about 7% of its CPU time.
+  env "${unused[@]}" GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096 "$@"
+}
+
 # precompile_headers DIRECTORY LEVEL: sets $header_flags to the options that use a precompiled C++ library.
 # The two copies of BoringSSL have over 500 files, and each spends half its compile time on these headers.
 precompile_headers() {
@@ -31,7 +42,7 @@ quick_build() {
     -Xswiftc -whole-module-optimization -Xswiftc -no-emit-module-separately-wmo -Xswiftc -disable-batch-mode
     -Xswiftc -num-threads -Xswiftc 2
   )
-  swift build -debug-info-format none --disable-index-store "${mode[@]}" \
+  swiftpm swift build -debug-info-format none --disable-index-store "${mode[@]}" \
     -Xswiftc -Xfrontend -Xswiftc -sil-verify-none -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify "$@"
 }
 
@@ -43,7 +54,7 @@ client_app_build() { quick_build --scratch-path "$client_app_builds" --disable-b
 # The build that the demo and the tests share. It indexes Swift sources, because SwiftPM discovers tests that way.
 debug_build() {
   local products header_flags
-  products=$(swift build --show-bin-path) || return
+  products=$(swiftpm swift build --show-bin-path) || return
   precompile_headers "${project:?}/.build" -O0
   quick_build "${header_flags[@]}" -Xswiftc -index-ignore-system-modules \
     -Xswiftc -index-store-path -Xswiftc "$products/index/store" "$@"
@@ -55,6 +66,6 @@ optimized_products=$project/.build-optimized/release
 optimized_build() {
   local header_flags directory=${optimized_products%/*}
   precompile_headers "$directory" -O2
-  "${release_build[@]:?}" --package-path "$project" --scratch-path "$directory" -debug-info-format none \
+  swiftpm "${release_build[@]:?}" --package-path "$project" --scratch-path "$directory" -debug-info-format none \
     "${header_flags[@]}" "$@"
 }
