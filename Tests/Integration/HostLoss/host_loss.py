@@ -59,10 +59,11 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--soak cannot be combined with --quick or a case's name")
     if arguments.seed and not arguments.soak:
         parser.error("--seed needs --soak")
-    arguments.cases = [name for name in (QUICK if arguments.quick else CASES)
-                       if any(text in name for text in arguments.names or [""])]
-    if not arguments.cases:
-        parser.error("\n  ".join(["no case matches; the names are:", *CASES]))
+    cases = QUICK if arguments.quick else CASES
+    for text in arguments.names:
+        if not any(text in name for name in cases):
+            parser.error("\n  ".join([f"no case matches {text!r}; the names are:", *cases]))
+    arguments.cases = [name for name in cases if any(text in name for text in arguments.names or [""])]
     return arguments
 
 
