@@ -3,7 +3,7 @@
 # The Swift builds of the demo, the tests, the benchmarks and the packages. Sourced by lib.sh. A function that builds
 # takes the options of `swift build`. Building the same directory with other flags would recompile everything.
 
-# swiftpm COMMAND...: runs a SwiftPM command without the variables in which the tests' callers differ. SwiftPM caches
+# swiftpm COMMAND...: runs a SwiftPM command without the variables that differ between test scripts. SwiftPM caches
 # manifests by the whole environment, and would compile all of them again for each caller.
 swiftpm() {
   local name unused=()

@@ -62,7 +62,8 @@ def parse_arguments() -> argparse.Namespace:
     cases = QUICK if arguments.quick else CASES
     for text in arguments.names:
         if not any(text in name for name in cases):
-            parser.error("\n  ".join([f"no case matches {text!r}; the names are:", *cases]))
+            scope = " of --quick" if arguments.quick else ""
+            parser.error("\n  ".join([f"no case{scope} matches {text!r}; the names are:", *cases]))
     arguments.cases = [name for name in cases if any(text in name for text in arguments.names or [""])]
     return arguments
 
