@@ -6,12 +6,12 @@
 # swiftpm COMMAND...: runs a SwiftPM command without the variables that differ between test scripts. SwiftPM caches
 # manifests by the whole environment, and would compile all of them again for each caller.
 swiftpm() {
-  local name unused=()
+  local name unset_options=()
   for name in "${!HOLDFAST_@}" "${!APP_@}" "${!PYTHON@}" TEST_PACKAGE PORT REDIS_PORT LC_CTYPE PWD OLDPWD SHLVL _; do
-    unused+=(-u "$name")
+    unset_options+=(-u "$name")
   done
   # Huge pages and a larger cache of freed blocks save the compiler about 7% of its CPU time.
-  env "${unused[@]}" GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096 "$@"
+  env "${unset_options[@]}" GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=4096 "$@"
 }
 
 # precompile_headers DIRECTORY LEVEL: sets $header_flags to the options that use a precompiled C++ library.
