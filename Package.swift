@@ -53,6 +53,8 @@ let base = modules(
     .target(
       name: "Systemd",
       dependencies: ["CLinux", "CSystemd", "Platform", "RESP", "Wording"]),
+    .target(name: "Cryptography", dependencies: ["CCrypto"]),
+    .systemLibrary(name: "CCrypto", providers: [.apt(["libssl-dev"])]),
     .systemLibrary(name: "CLinux"),
     .systemLibrary(
       name: "CSystemd", pkgConfig: "libsystemd", providers: [.apt(["libsystemd-dev"])]),
@@ -69,7 +71,7 @@ let core = modules(
     .target(
       name: "Sessions",
       dependencies: [
-        "CZlib", "HoldfastJSON", "RESP", .product(name: "Crypto", package: "swift-crypto"),
+        "Cryptography", "CZlib", "HoldfastJSON", "RESP",
         .product(name: "HeapModule", package: "swift-collections"),
       ]),
     .target(
@@ -248,7 +250,6 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
     .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
-    .package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"),
     .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
     .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
@@ -279,7 +280,9 @@ let package = Package(
       swiftSettings: strict),
     .testTarget(
       name: "SessionsTests",
-      dependencies: ["HoldfastJSON", "RESP", "RedisLab", "Sessions", "TestSupport"],
+      dependencies: [
+        "Cryptography", "HoldfastJSON", "RESP", "RedisLab", "Sessions", "TestSupport",
+      ],
       swiftSettings: strict),
     .testTarget(
       name: "ProxyTests",

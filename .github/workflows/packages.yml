@@ -46,7 +46,7 @@ jobs:
             script: systemd/package
           - format: rpm
             image: swift:6.3-rhel-ubi9
-            prepare: dnf install -y rpm-build systemd-devel libyaml-devel zlib-devel pkgconf-pkg-config
+            prepare: dnf install -y rpm-build openssl-devel systemd-devel libyaml-devel zlib-devel pkgconf-pkg-config
             script: systemd/package-rpm
           - format: drivers
             image: debian:bookworm

@@ -67,7 +67,7 @@ import Testing
     let old = SessionID(random: &random)
     let new = SessionID(random: &random)
     let nonce = [UInt8](repeating: 5, count: 12)
-    let sealed = try #require(Seal.seal(new, under: old, nonce: nonce))
+    let sealed = Seal.seal(new, under: old, nonce: nonce)
     #expect(Seal.open(sealed, under: old) == new)
     #expect(Seal.open(sealed, under: new) == nil)
     for index in sealed.indices {
@@ -78,7 +78,6 @@ import Testing
     for count in 0..<sealed.count {
       #expect(Seal.open(Array(sealed.prefix(count)), under: old) == nil)
     }
-    #expect(Seal.seal(new, under: old, nonce: []) == nil)
   }
 }
 

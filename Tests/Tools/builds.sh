@@ -15,7 +15,7 @@ swiftpm() {
 }
 
 # precompile_headers DIRECTORY LEVEL: sets $header_flags to the options that use a precompiled C++ library.
-# The two copies of BoringSSL have over 500 files, and each spends half its compile time on these headers.
+# BoringSSL has hundreds of files, and each spends half its compile time on these headers.
 precompile_headers() {
   local clang header precompiled
   header_flags=()

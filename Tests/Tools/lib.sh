@@ -7,7 +7,7 @@ project=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 say() { printf '%s\n' "== $*"; }
 
 # What the build needs.
-build_packages=(libsystemd-dev libyaml-dev pkg-config zlib1g-dev)
+build_packages=(libssl-dev libsystemd-dev libyaml-dev pkg-config zlib1g-dev)
 
 # And a Redis to talk to. redis-tools holds the server program and starts no service.
 base_packages=(redis-tools "${build_packages[@]}")
@@ -24,6 +24,7 @@ have() {
     openssl) command -v openssl ;;
     iproute2) command -v ip ;;
     nftables) command -v nft ;;
+    libssl-dev) pkg-config --exists libcrypto || [ -f /usr/include/openssl/evp.h ] ;;
     libsystemd-dev) pkg-config --exists libsystemd || [ -f /usr/include/systemd/sd-daemon.h ] ;;
     libyaml-dev) pkg-config --exists yaml-0.1 || [ -f /usr/include/yaml.h ] ;;
     zlib1g-dev) pkg-config --exists zlib || [ -f /usr/include/zlib.h ] ;;

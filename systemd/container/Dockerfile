@@ -18,7 +18,7 @@ COPY --from=build /src/.build/image/ /
 
 FROM debian:bookworm-slim
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates libstdc++6 libsystemd0 libyaml-0-2 zlib1g \
+    && apt-get install -y --no-install-recommends ca-certificates libssl3 libstdc++6 libsystemd0 libyaml-0-2 zlib1g \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 2001 holdfast-clients \
     && useradd --uid 2000 --gid 2001 --no-create-home --shell /usr/sbin/nologin holdfastd \

@@ -272,9 +272,7 @@ struct SessionRegenerate: Procedure {
   }
 
   private mutating func commit(_ copy: SessionCopy) -> SessionStep {
-    guard
-      let sealed = Seal.seal(new.id, under: followed.id, nonce: request.sealNonce)
-    else { return .unexpected }
+    let sealed = Seal.seal(new.id, under: followed.id, nonce: request.sealNonce)
     // A new master that lacks the commit may still have an earlier attempt's copy, so an empty
     // stamp forces another attempt. In a cluster, the commit has waited for the copy's replication.
     let mayHaveEarlierCopy = phase.mayHaveCommitted && tries > 0 && !keys.isCluster

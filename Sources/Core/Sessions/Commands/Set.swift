@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Crypto
+import Cryptography
 import RESP
 
 /// `SESSION.SET`. During a grace period, it applies to the session's successor.
@@ -20,10 +20,7 @@ struct SessionSet: Procedure {
   /// A client's retry gets the same nonce, and so the first attempt's result instead of `LOCKLOST`.
   /// The id is a secret, which keeps the nonce from revealing anything about encrypted data.
   static func nonce(from token: [UInt8], of id: SessionID, data: [UInt8]) -> [UInt8] {
-    var hash = SHA256()
-    hash.update(data: id.text + token)
-    hash.update(data: data)
-    return hash.finalize().prefix(nonceLength).map { letters[Int($0 & 63)] }
+    Digest.sha256(id.text + token + data).prefix(nonceLength).map { letters[Int($0 & 63)] }
   }
 
   private static let letters = Array(

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Crypto
+import Cryptography
 import RESP
 
 /// A Lua script for Redis.
@@ -26,9 +26,7 @@ package final class Script: Sendable, Hashable {
 
   /// The digest by which Redis names this source (`sha1hex` in `eval.c`). It protects no secret.
   package static func digest(of source: UnsafeRawBufferPointer) -> String {
-    var hash = Insecure.SHA1()
-    hash.update(bufferPointer: source)
-    return String(decoding: Hexadecimal.text(hash.finalize()), as: UTF8.self)
+    String(decoding: Hexadecimal.text(Digest.sha1(source)), as: UTF8.self)
   }
 
   /// Scripts are equal if their sources are.

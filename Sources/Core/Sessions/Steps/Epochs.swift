@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Crypto
+import Cryptography
 import RESP
 
 /// The epochs that a live session must match. They are in other hash slots, so they are read first
@@ -31,7 +31,7 @@ struct Epochs: Sendable {
   /// The user's next epoch. It differs for each attempt and is never the nonce itself, so that a
   /// session that was to be spared cannot match the epoch of a logout that does not spare it.
   func successor(nonce: [UInt8]) -> [UInt8] {
-    Array(Hexadecimal.text(SHA256.hash(data: nonce + (ofUser ?? []))).prefix(16))
+    Array(Hexadecimal.text(Digest.sha256(nonce + (ofUser ?? []))).prefix(16))
   }
 
   /// Discards the values, because a new master may have different ones.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Crypto
+import Cryptography
 import RESP
 
 /// The state of a `SESSION.REGENERATE` whose new id the application chose.
@@ -18,12 +18,9 @@ struct GivenID: Sendable {
   var stamp: [UInt8] = []
 
   init(_ new: SessionID, replacing old: SessionID, user: [UInt8], data: [UInt8]?, run: [UInt8]) {
-    var hash = SHA256()
-    for part in [old.text, new.text, user] + (data.map { [$0] } ?? []) {
-      hash.update(data: bytes("\(part.count):"))
-      hash.update(data: part)
-    }
-    fingerprint = Array(Hexadecimal.text(hash.finalize()).prefix(32))
+    let parts: [[UInt8]] = [old.text, new.text, user] + (data.map { [$0] } ?? [])
+    let digest = Digest.sha256(parts.flatMap { bytes("\($0.count):") + $0 })
+    fingerprint = Array(Hexadecimal.text(digest).prefix(32))
     self.run = run
   }
 

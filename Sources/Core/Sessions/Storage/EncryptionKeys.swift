@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Crypto
+import Cryptography
 import RESP
 
 /// The keys that encrypt session data in Redis. The first key writes, and all of them read. Without
@@ -13,23 +13,18 @@ package struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   package struct Key: Sendable, Equatable {
     /// Prefixed to the ciphertext to identify the key.
     fileprivate let name: [UInt8]
-    fileprivate let data: SymmetricKey
+    fileprivate let data: SecretKey
     /// The key from which nonces are derived.
-    fileprivate let nonces: SymmetricKey
+    fileprivate let nonces: SecretKey
 
     /// Nil for anything but 64 hexadecimal digits.
     package init?(hexadecimal text: String) {
       guard let secret = Hexadecimal.bytes(ArraySlice(text.utf8)), secret.count == 32 else {
         return nil
       }
-      func derive(_ purpose: String, bytes count: Int) -> SymmetricKey {
-        HKDF<SHA256>.deriveKey(
-          inputKeyMaterial: SymmetricKey(data: secret), info: Array(purpose.utf8),
-          outputByteCount: count)
-      }
-      name = derive("holdfast name 1", bytes: 4).withUnsafeBytes { Array($0) }
-      data = derive("holdfast data 1", bytes: 32)
-      nonces = derive("holdfast nonces 1", bytes: 32)
+      name = Array(SecretKey(derivedFrom: secret, purpose: "holdfast name 1").bytes.prefix(4))
+      data = SecretKey(derivedFrom: secret, purpose: "holdfast data 1")
+      nonces = SecretKey(derivedFrom: secret, purpose: "holdfast nonces 1")
     }
   }
 
@@ -53,23 +48,15 @@ package struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
   /// prefix is unambiguous.
   static let mark: [UInt8] = [0x00, 0x68, 0x66, 0x65]
   private static let headBytes = 8
-  /// The header, the AES-GCM nonce and the tag.
-  private static let sealedBytesMin = headBytes + 12 + 16
+  private static let sealedBytesMin = headBytes + SecretKey.overheadBytes
 
   /// Encrypts with the first key. The result is deterministic for a session and its data, because a
   /// write that changes nothing must keep the version.
   func seal(_ plain: StoredData, of session: [UInt8]) -> StoredData {
     guard let key = writer else { return plain }
-    var code = HMAC<SHA256>(key: key.nonces)
-    code.update(data: session)
-    code.update(data: [0])
-    code.update(data: plain.bytes)
-    // Both fail only for an invalid key or nonce length.
-    guard let nonce = try? AES.GCM.Nonce(data: Array(code.finalize().prefix(12))),
-      let sealed = try? AES.GCM.seal(plain.bytes, using: key.data, nonce: nonce).combined
-    else { preconditionFailure("a nonce has 12 bytes, and a key 32") }
+    let nonce = key.nonces.authenticate(session + [0] + plain.bytes).prefix(SecretKey.nonceLength)
     var result = plain
-    result.bytes = Self.mark + key.name + sealed
+    result.bytes = Self.mark + key.name + key.data.seal(plain.bytes, nonce: Array(nonce))
     return result
   }
 
@@ -93,9 +80,9 @@ package struct EncryptionKeys: Sendable, Equatable, CustomStringConvertible {
     guard stored.bytes.starts(with: Self.mark) else { return stored }
     let name = stored.bytes.dropFirst(Self.mark.count).prefix(4)
     guard let key = all.first(where: { $0.name.elementsEqual(name) }) else { throw .keyMissing }
-    guard let box = try? AES.GCM.SealedBox(combined: stored.bytes.dropFirst(Self.headBytes)),
-      let plain = try? AES.GCM.open(box, using: key.data)
-    else { throw .notAuthentic }
-    return StoredData(bytes: Array(plain), expandedBytes: stored.expandedBytes)
+    guard let plain = key.data.open(stored.bytes.dropFirst(Self.headBytes)) else {
+      throw .notAuthentic
+    }
+    return StoredData(bytes: plain, expandedBytes: stored.expandedBytes)
   }
 }

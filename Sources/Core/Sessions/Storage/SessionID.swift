@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Crypto
+import Cryptography
 // For reading a digest's bytes in place.
 import FoundationEssentials
 
@@ -31,7 +31,7 @@ package struct SessionID: Sendable, Hashable, CustomStringConvertible, CustomRef
   /// The form of the id that appears in Redis keys.
   package func stored(as storage: SessionConfiguration.IDStorage) -> [UInt8] {
     switch storage {
-    case .hashed: return Hexadecimal.text(SHA256.hash(data: text))
+    case .hashed: return Hexadecimal.text(Digest.sha256(text))
     case .plain: return text
     }
   }
@@ -58,7 +58,8 @@ package enum IndexMember {
   /// The 24 hex digits that identify a session to operators and users. A handle is a truncated
   /// hash, so it is not a credential, however ids are stored. Scripts compute the same value.
   package static func handle(of member: [UInt8]) -> String {
-    String(decoding: Hexadecimal.text(Insecure.SHA1.hash(data: member)).prefix(24), as: UTF8.self)
+    let digest = member.withUnsafeBytes(Digest.sha1)
+    return String(decoding: Hexadecimal.text(digest).prefix(24), as: UTF8.self)
   }
 }
 
@@ -75,8 +76,6 @@ package enum Hexadecimal {
   static func isDigit(_ byte: UInt8) -> Bool {
     (0x30...0x39).contains(byte) || (0x61...0x66).contains(byte)
   }
-
-  static func text(_ digest: some Digest) -> [UInt8] { digest.withUnsafeBytes { text($0) } }
 
   package static func text(_ bytes: [UInt8]) -> [UInt8] { bytes.withUnsafeBytes { text($0) } }
 
