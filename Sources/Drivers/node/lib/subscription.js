@@ -5,7 +5,6 @@ const { errorFor } = require('./errors');
 
 const EVENTS = '__holdfast__:revocations';
 const GAPS = '__holdfast__:gap';
-const PROBE = ['SESSION.GET', '0'.repeat(40), 'NOTOUCH'];
 const RECONNECT_MILLISECONDS = 500;
 
 /**
@@ -54,16 +53,10 @@ function subscribe(settings, channel, receive) {
       channel.log(`cannot subscribe to revocation events on ${connection.name}, retrying: ${message}`);
     }
 
-    function start() {
-      if (current === connection) connection.send(['SUBSCRIBE', ...selection, GAPS, EVENTS]).then(onPush, onClose);
-    }
-
     current = connection;
     timer = setTimeout(onClose, channel.timeoutMilliseconds, new Error('Holdfast did not reply in time'));
     timer.unref();
-    // An older daemon would accept the subscription and deliver the events of the unnamed namespace.
-    if (selector) connection.send(['SESSION.IN', selector, ...PROBE]).then(start, onClose);
-    else start();
+    connection.send(['SUBSCRIBE', ...selection, GAPS, EVENTS]).then(onPush, onClose);
   }
 
   function stop() {

@@ -15,7 +15,6 @@ import redis
 from .address import PROTOCOL, Address
 from .errors import logger
 from .memory import shared_memory
-from .operation import explain
 
 _CHANNELS = (b"__holdfast__:gap", b"__holdfast__:revocations")
 # How soon a subscription notices that it was closed.
@@ -64,7 +63,6 @@ def _from_daemon(address: Address, stopped: threading.Event) -> Generator[bytes,
     try:
         channels = list(_CHANNELS)
         if address.selector:
-            _require_namespaces(connection, address.selector)
             channels.insert(0, f"__holdfast__:namespace:{address.selector}".encode())
         connection.send_command("SUBSCRIBE", *channels)
         for _ in channels:
@@ -82,15 +80,6 @@ def _from_daemon(address: Address, stopped: threading.Event) -> Generator[bytes,
                 yield reply[2] if reply[1] == _CHANNELS[1] else b""
     finally:
         connection.disconnect()
-
-
-def _require_namespaces(connection: Any, selector: str) -> None:
-    """An older daemon would accept the subscription and deliver the events of the unnamed namespace."""
-    connection.send_command("SESSION.IN", selector, "SESSION.GET", "0" * 40, "NOTOUCH")
-    try:
-        connection.read_response()
-    except redis.ResponseError as error:
-        raise explain(error) from None
 
 
 def _from_memory(address: Address, stopped: threading.Event) -> Generator[bytes, None, None]:

@@ -37,7 +37,7 @@ struct Status: ParsableCommand {
       try wait(seconds: seconds, $0)
     }
     guard verdict != .unsupported else {
-      throw Failure("--wait-redundant needs Sentinel or a cluster, and holdfastd 1.1.0 or later.")
+      throw Failure("--wait-redundant needs Sentinel or a cluster.")
     }
     if verdict == .timedOut {
       let advice = StatusScreen.fixForRisk(Fields(reply)).map { " \($0)" } ?? ""

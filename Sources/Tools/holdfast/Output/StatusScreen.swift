@@ -175,12 +175,9 @@ struct StatusScreen {
         "Redis rejects database \(database.text("database")): \(database.text("reason"))", .bad)
     }
     let uptime = duration(milliseconds: status.number("uptime-seconds") * 1000)
-    // Daemons before 1.0.0 report no commit.
-    let commit = status.isNull("commit") ? "" : " (commit \(status.text("commit")))"
+    let build = "\(status.text("version")) (commit \(status.text("commit")))"
     return text
-      + drawing.field(
-        "Daemon",
-        "holdfastd \(status.text("version"))\(commit), pid \(status.text("pid")), up \(uptime)")
+      + drawing.field("Daemon", "holdfastd \(build), pid \(status.text("pid")), up \(uptime)")
   }
 
   static func fixForRisk(_ status: Fields) -> String? {
@@ -188,13 +185,11 @@ struct StatusScreen {
     return report.text("state") == "at-risk" ? report.text("advice") : nil
   }
 
-  /// Daemons before 1.1.0 report only `risk`.
   private func redundancy(_ status: Fields) -> String {
     let report = Fields(status["redundancy"])
     let fix = Self.fixForRisk(status).map { drawing.field("Fix", $0) } ?? ""
     guard let risk = Self.risk(status) else {
-      let text = "\(report.text("state")): \(report.text("reason"))"
-      return status.isNull("redundancy") ? "" : drawing.field("Redundancy", text)
+      return drawing.field("Redundancy", "\(report.text("state")): \(report.text("reason"))")
     }
     guard !status.isNull("risk") else { return drawing.field("AT RISK", risk, .bad) + fix }
     let unassigned: Int64 = ShardScreen(status, drawing)?.unassignedSlotCount ?? 0

@@ -14,7 +14,6 @@ module Holdfast
       DEVICE_FIELDS = %i[handle created seen ttl ip meta].freeze
       HANDLE_INDEX = 11
       OPENED_FIELD_COUNT = 8
-      UNUSED_ID = '0' * 32
       USER_BYTES_MAX = 256
       LOCK_TTL_MILLISECONDS = 30_000
       # For this long, a request with a replaced id may be concurrent with the one that replaced it.
@@ -40,11 +39,7 @@ module Holdfast
       end
 
       # Like Connection#subscribe, for this client's namespace.
-      def subscribe(&)
-        # This fails on an older daemon, which would accept the subscription and send the unnamed namespace's events.
-        call('SESSION.GET', UNUSED_ID, notouch: true, is_logged: false) if settings.selector
-        @backend.subscribe(*settings.selector, &)
-      end
+      def subscribe(&) = @backend.subscribe(*settings.selector, &)
 
       # Returns the session, :superseded, :bound_elsewhere or nil.
       def get(id, **options) = read('SESSION.GET', id, reason: true, **options)

@@ -2,8 +2,6 @@
 // Namespaces and ignored options. The conformance scenarios cover what a browser can see of them.
 'use strict';
 const assert = require('node:assert/strict');
-const { once } = require('node:events');
-const net = require('node:net');
 const { test } = require('node:test');
 const { inspect } = require('node:util');
 const { call, connect, newStore, site, unique, until } = require('./support');
@@ -57,21 +55,6 @@ test('a daemon without namespaces gives a clear error, and gets no unnamed comma
   const error = await store.get(id).catch((caught) => caught);
   assert.match(error.message, /upgrade holdfastd/);
   assert.deepEqual([sent, logs.length, inspect([error, logs]).includes(id)], [['SESSION.IN'], 1, false]);
-});
-
-test('a daemon without namespaces gets no subscription', async (t) => {
-  let received = '';
-  const server = net.createServer((socket) => socket.on('error', () => {}).on('data', (chunk) => {
-    received += chunk;
-    socket.write('-ERR unknown command\r\n');
-  })).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  t.after(() => server.close());
-  const { store, logs } = await site(t, { url: `redis://127.0.0.1:${server.address().port}`, sessionNamespace: 'a' });
-  store.onRevocation(() => {});
-  await until(() => logs.length > 0);
-  assert.doesNotMatch(received, /SUBSCRIBE/);
-  assert.match(logs[0], /upgrade holdfastd/);
 });
 
 for (const [backend, url] of [['the daemon', process.env.APP_URL], ['memory://', 'memory://']]) {

@@ -16,7 +16,6 @@ from test_connections import run_async, run_blocking
 import holdfast_django
 import holdfast_starlette
 from holdfast_sessions import ConfigurationError, django_settings, ignored
-from holdfast_sessions.client import Client
 from holdfast_sessions.options import Options
 
 
@@ -103,12 +102,8 @@ class NamespaceTests(unittest.TestCase):
                     run(options, "SESSION.GET", session_id)
                 error = raised.exception
                 self.assertNotIn(session_id, "".join(traceback.format_exception(type(error), error, None)))
-            subscription = Client(options).subscription
-            self.addCleanup(subscription.close)
-            subscription.on_revocation(print)
-            support.wait_until(lambda: sum("upgrade holdfastd" in line for line in log.output) == 3)
         self.assertNotIn(session_id, "".join(log.output))
-        self.assertFalse({"SUBSCRIBE", "SESSION.GET"} & set(relay.names))
+        self.assertNotIn("SESSION.GET", relay.names)
 
 
 class IgnoredOptionTests(unittest.TestCase):

@@ -59,14 +59,12 @@ class OptionsTest < Minitest::Test
     assert_equal [0, 0, 1, 1], counts
   end
 
-  def test_an_older_daemon_fails_requests_and_subscriptions_without_the_session_id
+  def test_an_older_daemon_fails_requests_without_the_session_id
     browser = Visitor.new(app(session_namespace: 'shop'), unique)
     intercepting(->(command, _) { raise Redis::CommandError, "ERR unknown command #{command}" }) do
-      [-> { browser.data }, -> { Holdfast::Sessions::Helpers.client.subscribe { flunk } }].each do |use|
-        error = assert_raises(Holdfast::Sessions::Error, &use)
-        assert_includes error.message, 'upgrade holdfastd'
-        refute_includes error.full_message + log.string, browser.id
-      end
+      error = assert_raises(Holdfast::Sessions::Error) { browser.data }
+      assert_includes error.message, 'upgrade holdfastd'
+      refute_includes error.full_message + log.string, browser.id
     end
   end
 end
