@@ -114,24 +114,6 @@ import Testing
     }
   }
 
-  @Test func thePauseComesFirstIfAReplicaMayBeLeftOut() {
-    func purposes(_ change: (inout SwitchoverFacts) -> Void) -> [SwitchoverPurpose] {
-      var facts = healthy
-      change(&facts)
-      return SwitchoverPurpose.allCases.filter(facts.pausesFirst)
-    }
-    let all = SwitchoverPurpose.allCases
-    #expect(purposes { _ in } == [.automatic])
-    #expect(
-      purposes { $0.otherSentinels[0].record?.restriction = .ending } == [.nodeStop, .automatic])
-    #expect(purposes { $0.hasStamps = true } == [.nodeStop, .automatic])
-    #expect(purposes { $0.avoidsSlowNodes = true } == [.nodeStop, .automatic])
-    #expect(purposes { ($0.avoidsSlowNodes, $0.hasStamps) = (true, true) } == all)
-    #expect(purposes { ($0.avoidsSlowNodes, $0.exemptNodes) = (true, [replica]) } == all)
-    #expect(
-      purposes { ($0.avoidsSlowNodes, $0.areWritesReplicated) = (true, false) } == [.automatic])
-  }
-
   @Test func clusterSwitchoverToleratesLagIfForcedAndSkewOrOpenSlotsOnNodeStop() {
     func purposes(_ isAllowed: (ShardSwitchover.Tolerance) -> Bool) -> [SwitchoverPurpose] {
       SwitchoverPurpose.allCases.filter { isAllowed(ShardSwitchover.Tolerance($0)) }

@@ -54,8 +54,6 @@ package struct SwitchoverFacts: Sendable {
   /// This property and the next come from the caller's own settings.
   package var areWritesReplicated = true
   package var avoidsSlowNodes = false
-  /// Whether daemons have recently sent exactly-once writes to database 0.
-  package var hasStamps = false
   /// The slow nodes that some daemon's writes might not have waited for.
   package var exemptNodes: Set<NodeAddress> = []
 
@@ -100,25 +98,10 @@ package struct SwitchoverFacts: Sendable {
     return mayDemote ? .held : purpose == .nodeStop ? .renewed : .unavailable
   }
 
-  /// Whether the failover starts only once every candidate has the paused master's offset. That is
-  /// required if writes may be confirmed without a slow replica. But the pause can catch a write of
-  /// a daemon that misses the ``HandoverNotice``, so in other cases the master is paused only after
-  /// the failover has raised the daemons' fences.
-  package func pausesFirst(for purpose: SwitchoverPurpose) -> Bool {
-    switch purpose {
-    case .automatic: true
-    case .nodeStop: mayAnyDaemonOmitReplica || hasStamps
-    case .requested, .forced: mayOmitReplica && (hasStamps || !exemptNodes.isEmpty)
-    }
-  }
-
-  /// Whether daemons may confirm writes without a slow replica.
-  private var mayOmitReplica: Bool { avoidsSlowNodes && areWritesReplicated }
-
-  /// The daemons' settings may differ from a guard's. They restrict a sentinel before they leave
-  /// out a replica, unless all sentinels share its host.
+  /// Whether daemons may confirm writes without a slow replica. Their settings may differ from a
+  /// guard's, but they restrict a sentinel first, unless all sentinels share the replica's host.
   private var mayAnyDaemonOmitReplica: Bool {
-    mayOmitReplica
+    avoidsSlowNodes && areWritesReplicated
       || ([leader] + otherSentinels).contains { $0.record?.restriction.isVoteOnly == true }
   }
 

@@ -33,10 +33,6 @@ extension SentinelHandover {
   @discardableResult
   package mutating func finish(until deadline: ContinuousClock.Instant) async throws -> NodeAddress
   {
-    if !pausesFirst, freeze != .unavailable {
-      try await Task.sleep(for: .milliseconds(FailoverPause.fenceMilliseconds))
-      try? await pause()
-    }
     var others = Replicas.untouched
     let promoted: NodeAddress
     do {

@@ -4,8 +4,9 @@ import RESP
 
 /// Replaces a running master through Sentinel, for operators, guards and daemons alike.
 ///
-/// The master's writes are paused before the promotion, so that no node gets ahead of the promoted
-/// one and needs a full resync.
+/// The daemons stop their writes, the master is paused, and the failover is requested only once
+/// every candidate has the master's offset. Sentinel may then select any of them, and no node gets
+/// ahead of the promoted one and needs a full resync.
 ///
 /// A node has one pause for all clients, and another host's handover may rely on it. So a pause is
 /// only ended after the demotion. If the handover fails or its process dies, the pause expires.
@@ -58,7 +59,6 @@ package struct SentinelHandover: Sendable {
   private var roundMilliseconds: Int64 = 0
 
   var freeze: WriteFreeze { facts.freeze(for: purpose) }
-  var pausesFirst: Bool { facts.pausesFirst(for: purpose) }
   var now: Int64 { TopologyMonitor.nowMilliseconds }
   private var pauseMilliseconds: Int64 {
     guard freeze == .renewed else { return Self.heldPauseMilliseconds }
@@ -70,8 +70,7 @@ package struct SentinelHandover: Sendable {
   /// Connects to the servers and chooses the leader. Changes nothing.
   package init(_ site: Site, purpose: SwitchoverPurpose) async throws(FailoverRefusal) {
     (self.site, self.purpose) = (site, purpose)
-    let own = try await site.nodeLinks.reach(
-      site.master, after: Self.trials + [["EXISTS", StampKey.name]])
+    let own = try await site.nodeLinks.reach(site.master, after: Self.trials)
     let sentinels = await answers(of: site.sentinels) { try await Sentinel($0, site) }
     let polls: [SentinelPoll] = site.sentinels.compactMap { sentinels[$0]?.poll }
     let able: [Sentinel] = SwitchoverFacts.leaders(
@@ -84,9 +83,8 @@ package struct SentinelHandover: Sendable {
     }
     var facts = SwitchoverFacts(address: site.master, master: own.node, leader: chosen.poll)
     facts.otherSentinels = polls.filter { $0.id != chosen.poll.id }
-    facts.hasStamps = own.replies.last == .integer(1)
     facts.mayPause = Self.denial(own.replies[0]) == nil
-    facts.mayDemote = own.replies.dropFirst().dropLast().allSatisfy { Self.denial($0) == nil }
+    facts.mayDemote = own.replies.dropFirst().allSatisfy { Self.denial($0) == nil }
     otherSentinels = sentinels.filter { $0.value.poll.id != chosen.poll.id }.mapValues(\.link)
     (master, leader, self.facts) = (own.link, chosen.link, facts)
     replicas = await answers(of: facts.candidates.map(\.address)) {
@@ -104,7 +102,7 @@ package struct SentinelHandover: Sendable {
   /// - Parameter deadline: No failover is requested after this time.
   @discardableResult
   package mutating func start(by deadline: Int64 = .max) async throws(FailoverRefusal) -> Int64 {
-    if pausesFirst, freeze != .unavailable {
+    if freeze != .unavailable {
       await drainWrites()
       try await waitForReplicas(pausing: true)
     }

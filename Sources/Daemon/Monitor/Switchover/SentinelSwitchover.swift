@@ -30,7 +30,7 @@ extension TopologyMonitor {
     guard configuration.areWritesReplicated(), var handover = try? await prepareHandover(.forced),
       (try? await handover.check()) != nil
     else { return 0 }
-    let drain = handover.pausesFirst ? HandoverNotice.drainMilliseconds : 0
+    let drain = handover.freeze == .unavailable ? 0 : HandoverNotice.drainMilliseconds
     return SwitchoverTiming.delayMilliseconds(
       replicas: handover.facts.leader.replicas ?? [],
       checkMilliseconds: Self.nowMilliseconds - start + drain)
