@@ -225,12 +225,11 @@ struct PlannedFailover {
         _ = try connection.ask(["HOLDFAST.DRILL", "PLANNED"] + options)
         return before
       } catch {
-        let isLagging = lag != nil || "\(error)".contains(SwitchoverChecks.lagSuffix)
-        if isLagging, !hasWaited {
+        let delay = lag != nil ? .lagging : SwitchoverDelay(of: "\(error)")
+        if delay == .lagging, !hasWaited {
           throw options.isEmpty ? error : Failure("\(error)\n\(Self.forceAdvice)")
         }
-        let isTransient = isLagging || "\(error)".contains(SwitchoverChecks.transientSuffix)
-        guard isTransient, HostClock.uptimeMilliseconds < end else { throw error }
+        guard delay != nil, HostClock.uptimeMilliseconds < end else { throw error }
       }
       progress?.step = "Waiting up to \(Self.settleSecondsMax) s for the replicas to be ready"
       progress?.refresh()

@@ -37,7 +37,8 @@ import Testing
     let verdicts = SwitchoverPurpose.allCases.map { purpose -> String in
       switch facts.verdict(for: purpose) {
       case .start: "\(facts.freeze(for: purpose))"
-      case .lagging: "lag"
+      case .wait(.lagging, _): "lag"
+      case .wait(.unsettled, _): "later"
       case .refuse: "no"
       }
     }
@@ -65,11 +66,11 @@ import Testing
       $0.replicas[replica]?.identity.offset = 0
       $0.leader.replicas?[0].priority = 0
     }
-    row("no no no no") { $0.replicas[replica]?.identity.isLinkedToMaster = false }
-    row("no no no no") {
+    row("later later later later") { $0.replicas[replica]?.identity.isLinkedToMaster = false }
+    row("later later later later") {
       $0.replicas[replica]?.identity = NodeIdentity(role: "master", runID: "restarted")
     }
-    row("no no no no") {
+    row("later later later later") {
       $0.replicas[replica]?.identity.master = sibling
       $0.master.identity.replicas = [ConnectedReplica(address: sibling, offset: 100)]
     }
@@ -79,8 +80,8 @@ import Testing
     row("no no no no") { $0.master.identity.role = "slave" }
     row("no no no no") { $0.leader.master = replica }
     row("no no no no") { $0.leader.replicas = [] }
-    row("no no no no") { $0.otherSentinels[0].record?.flags = .failoverInProgress }
-    row("no no no no") { $0.otherSentinels[0].replicas?[0].isReportedAsMaster = true }
+    row("later later later later") { $0.otherSentinels[0].record?.flags = .failoverInProgress }
+    row("later later later later") { $0.otherSentinels[0].replicas?[0].isReportedAsMaster = true }
     row("held held held held") {
       $0.leader.master = NodeAddress(host: "alias", port: 1)
       $0.leader.record?.runID = "m"
@@ -108,7 +109,7 @@ import Testing
       $0.mayPause = false
       $0.leader.record?.restriction = .active
     }
-    row("lag lag no lag") {
+    row("lag lag later lag") {
       $0.areWritesReplicated = false
       $0.replicas[replica]?.identity.isLinkedToMaster = false
     }

@@ -22,11 +22,6 @@ package struct ClockOffset: Sendable, Equatable {
 
 /// Conditions under which a switchover loses data although no replica lags.
 package enum SwitchoverChecks {
-  /// The last words of a transient refusal, which `holdfast` waits out.
-  package static let transientSuffix = "try again in a few seconds"
-  /// The last words of a refusal that `--force` overrides.
-  package static let lagSuffix = "promoting a lagging replica loses writes"
-
   private static let skewMillisecondsMax: Int64 = 5000
 
   /// Expiry times are absolute, so a promotion moves all of them by the clocks' difference.
@@ -46,8 +41,7 @@ package enum SwitchoverChecks {
   /// - Parameter linkStatus: The replica's own, current `master_link_status`.
   package static func linkProblem(of replica: ReplicaRecord, linkStatus: String?) -> String? {
     guard replica.isLinkedToMaster, linkStatus == "down" else { return nil }
-    return
-      "Sentinel has not yet seen that \(replica.address) stopped replicating; \(transientSuffix)"
+    return "Sentinel has not yet seen that \(replica.address) stopped replicating"
   }
 
   /// Reports a replica that replicates through another replica. In-sync writes do not wait for it,
@@ -58,7 +52,7 @@ package enum SwitchoverChecks {
   ) -> String? {
     let others: [NodeAddress] = replicas.addresses(besides: address)
     return replica.isChained(to: master.identity, at: master.address, besides: others)
-      ? "\(address) replicates through another replica; \(transientSuffix)" : nil
+      ? "\(address) replicates through another replica" : nil
   }
 
   /// - Parameter replicas: The sentinel's current reply to `SENTINEL REPLICAS`.
@@ -69,7 +63,7 @@ package enum SwitchoverChecks {
     }
     return former.map {
       "sentinel \(sentinel) has not yet seen \($0.address) as a replica, and could demote it right "
-        + "after its promotion; \(transientSuffix)"
+        + "after its promotion"
     }
   }
 }

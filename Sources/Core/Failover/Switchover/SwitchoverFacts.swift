@@ -14,8 +14,7 @@ package enum SwitchoverPurpose: Sendable, CaseIterable {
 
 package enum SwitchoverVerdict: Sendable, Equatable {
   case start
-  /// A replica that could be selected lacks some of the master's writes, but may catch up.
-  case lagging(String)
+  case wait(SwitchoverDelay, String)
   case refuse(String)
 }
 
@@ -112,9 +111,10 @@ package struct SwitchoverFacts: Sendable {
   }
 
   package func verdict(for purpose: SwitchoverPurpose) -> SwitchoverVerdict {
+    if let problem = sentinelProblem { return .wait(.unsettled, problem) }
     if let problem = roleProblem ?? freezeProblem(purpose) { return .refuse(problem) }
     for replica in candidates {
-      if let problem = problem(of: replica, purpose) { return .refuse(problem) }
+      if let objection = objection(to: replica, purpose) { return objection }
     }
     let lagging: [String] = candidates.compactMap { replica in
       guard let node = replicas[replica.address]?.identity else {
@@ -128,21 +128,23 @@ package struct SwitchoverFacts: Sendable {
         && node.offset >= master.identity.offset
       return isLevel ? nil : "replica \(replica.address) is not in sync"
     }
-    return lagging.isEmpty
-      ? .start : .lagging("\(lagging.joined(separator: ", ")); \(SwitchoverChecks.lagSuffix)")
+    return lagging.isEmpty ? .start : .wait(.lagging, lagging.joined(separator: ", "))
   }
 
-  private var roleProblem: String? {
+  private var sentinelProblem: String? {
     for poll in [leader] + otherSentinels {
       if poll.record?.flags.contains(.failoverInProgress) == true {
-        return "\(poll.address) reports that a failover is already in progress; "
-          + SwitchoverChecks.transientSuffix
+        return "\(poll.address) reports that a failover is already in progress"
       }
       if let problem = SwitchoverChecks.roleProblem(at: poll.address, replicas: poll.replicas ?? [])
       {
         return problem
       }
     }
+    return nil
+  }
+
+  private var roleProblem: String? {
     guard master.identity.isMaster else { return "\(address) does not answer as the master" }
     // A sentinel may know the master under another name.
     guard leader.master == address || leader.record?.runID == master.identity.runID else {
@@ -170,19 +172,23 @@ package struct SwitchoverFacts: Sendable {
     }
   }
 
-  private func problem(of replica: ReplicaRecord, _ purpose: SwitchoverPurpose) -> String? {
+  private func objection(to replica: ReplicaRecord, _ purpose: SwitchoverPurpose)
+    -> SwitchoverVerdict?
+  {
     guard let node = replicas[replica.address] else { return nil }
     if purpose != .nodeStop, let clock = node.clock, let reference = master.clock,
       let problem = SwitchoverChecks.clockProblem(of: replica.address, clock, master: reference)
     {
-      return problem
+      return .refuse(problem)
     }
     // A guard always makes these checks, because its settings may differ from the daemons'.
     guard areWritesReplicated || purpose == .nodeStop else { return nil }
-    return SwitchoverChecks.linkProblem(
+    let problem =
+      SwitchoverChecks.linkProblem(
       of: replica, linkStatus: node.identity.isLinkedToMaster ? "up" : "down")
       ?? SwitchoverChecks.chainProblem(
         of: node.identity, at: replica.address, among: leader.replicas ?? [],
         master: (address, master.identity))
+    return problem.map { .wait(.unsettled, $0) }
   }
 }

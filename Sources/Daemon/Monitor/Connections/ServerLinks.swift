@@ -77,8 +77,14 @@ package struct FailoverRefusal: Error, Sendable, CustomStringConvertible {
   package let description: String
   /// Whether another attempt would be useless, or could start a second failover.
   package let isFinal: Bool
+  /// Set if the obstacle is expected to pass.
+  package let delay: SwitchoverDelay?
 
   init(_ description: String, isFinal: Bool = false) {
-    (self.description, self.isFinal) = (description, isFinal)
+    (self.description, self.isFinal, delay) = (description, isFinal, nil)
+  }
+
+  init(_ delay: SwitchoverDelay, _ problem: String) {
+    (description, isFinal, self.delay) = ("\(problem); \(delay.advice)", false, delay)
   }
 }

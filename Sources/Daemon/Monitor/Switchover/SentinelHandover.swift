@@ -151,12 +151,13 @@ package struct SentinelHandover: Sendable {
         now >= deadline || Task.isCancelled || isExpiring && writePause?.isRenewable == false
       switch facts.verdict(for: purpose) {
       case .refuse(let reason): throw FailoverRefusal(reason)
-      case .lagging where purpose == .forced && (!pausing || isExpiring): return
-      case .lagging(let reason): if isLast { throw FailoverRefusal(reason) }
+      case .wait(.unsettled, let reason): throw FailoverRefusal(.unsettled, reason)
+      case .wait(.lagging, _) where purpose == .forced && (!pausing || isExpiring): return
+      case .wait(.lagging, let reason): if isLast { throw FailoverRefusal(.lagging, reason) }
       case .start where !isExpiring: return
       case .start:
         guard isLast else { break }
-        throw FailoverRefusal("the servers answer too slowly; \(SwitchoverChecks.transientSuffix)")
+        throw FailoverRefusal(.unsettled, "the servers answer too slowly")
       }
       if isExpiring { try await pause() } else { try? await Task.sleep(for: Self.pollInterval) }
     }

@@ -124,7 +124,7 @@ extension Console {
           fields: [("HOLDFAST_SENTINEL", "\(sentinel)"), ("HOLDFAST_ASKED_BY", asker)]))
       return .simple("OK")
     } catch {
-      return .error("ERR cannot switch over: \(error)")
+      return .error("\(error.delay?.rawValue ?? "ERR") cannot switch over: \(error)")
     }
   }
 }

@@ -209,7 +209,7 @@ enum Templates {
 
     # Use the same credentials on every sentinel. The user holdfast (sentinel.username, sentinel.passwordFile) is
     # read-only, except for +sentinel|failover, which fast failover, `holdfast switchover` and `holdfast drill` need,
-    # and +sentinel|set, which failover.avoidSlowNodes needs.
+    # and +sentinel|set, which switchovers and failover.avoidSlowNodes need.
     #requirepass CHANGE-ME-TOO
     #user holdfast on >CHANGE-ME-AS-WELL \(Doctor.sentinelRules(for: Feature.allCases))
 

@@ -186,9 +186,6 @@ def error_codes(lab):
     """The codes that exist. Most of them are also provoked in the replies' conversation."""
     for body in sources.find_all(r"(?s)\benum Error(?:Word|Code)\b[^{]*\{(.*?)\n\}"):
         yield from re.findall(r'case \w+ = "([A-Z]+)"', body)
-    # `holdfast switchover` matches these words, also in the reply of another release's daemon.
-    for name, text in sources.find_all(r'static let (transient|lag)Suffix = "([^"]+)"'):
-        yield f"HOLDFAST.DRILL PLANNED, {name} refusal | ends with: {text}"
     for step in ("GET key", "SESSION.CREATE {data}", "HOLDFAST.PING"):
         reply = lab.masterless.call(*step.split())
         yield from (f"{step} without a master | {fact}" for fact in shapes.by_position(reply))

@@ -19,7 +19,7 @@ package enum FailoverPause: Sendable, Equatable {
 
   /// Daemons stop sending writes when the leader announces its failover. This lets their last
   /// writes finish, and ends before the leader's third tick promotes a replica.
-  package static let fenceMilliseconds: Int64 = 50
+  private static let fenceMilliseconds: Int64 = 50
 
   package var nodes: [NodeAddress] {
     switch self {
