@@ -16,6 +16,12 @@ struct LogThrottleTests {
     #expect(limiter.admit("b", at: 10_000) == 0)
   }
 
+  @Test func eventsWithoutASubjectAreOnlyCapped() {
+    var limiter = NoteLimiter(countMax: 4)
+    #expect((0..<10).count { limiter.admit(nil, at: Int64($0)) != nil } == 4)
+    #expect(limiter.admit(nil, at: 10_000) == 6)
+  }
+
   @Test func trackedKeysAreBoundedAndExpire() {
     var limiter = NoteLimiter(countMax: 4)
     let told = (0..<1000).filter { limiter.admit("\($0)", at: 0) != nil }

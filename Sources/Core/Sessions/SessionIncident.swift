@@ -32,36 +32,21 @@ package struct SessionIncident: Sendable, Equatable {
     (self.kind, self.namespace) = (kind, namespace)
   }
 
-  /// Returns nil unless the command has ended a session, or is a save that was finally refused.
-  init?(_ command: SessionCommand.Kind, _ work: borrowing any SessionWork, _ reply: SessionReply) {
-    let found: (kind: Kind, count: Int64?)
-    switch command {
-    case .destroy: found = (.destroyed, reply.field("count")?.integerValue)
-    case .kill: found = (.killed, reply.field("count")?.integerValue)
-    case .logoutAll:
-      found = (.logout, reply.field("count")?.integerValue)
-      sparesOne = ((copy work) as? UserLogout)?.sparesOne ?? false
-    case .create, .import, .regenerate:
-      found = (.evicted, reply.field("evicted")?.elements.map { Int64($0.count) })
-    case .set:
-      guard reply.errorWord == .lockBusy, let options = ((copy work) as? SessionSet)?.parallel
-      else { return nil }
-      let kind: Kind = reply == .stillLocked() ? .lock : reply == .idReplaced ? .newID : .conflict
-      found = (kind, kind == .lock && options.waitsLater ? 0 : 1)
-      route = options.label.map(Self.label)
-    case .get, .touch, .bind, .list, .attach, .login, .stats, .sweep, .lock, .extend, .unlock,
-      .help:
-      return nil
-    }
-    guard let count = found.count, count > 0, let subject = work.subject else { return nil }
-    (kind, self.count) = (found.kind, count)
-    (namespace, user) = Namespace.split(user: subject)
-    // A key's name can hold a secret, as in OAuth libraries, and reports include the journal.
-    if kind == .conflict {
-      cause = "another request has changed the same key"
-    } else {
-      explain(reply)
-    }
+  /// - Parameter storedUser: The user's ID, which may be empty, as stored in its namespace.
+  init(_ kind: Kind, of storedUser: [UInt8]) {
+    self.kind = kind
+    (namespace, user) = Namespace.split(user: storedUser)
+  }
+
+  /// Describes the sessions that a command's reply reports as ended. Returns nil if there are none.
+  init?(_ kind: Kind, of storedUser: [UInt8], endedIn reply: SessionReply) {
+    let count =
+      kind == .evicted
+      ? reply.field("evicted")?.elements.map { Int64($0.count) }
+      : reply.field("count")?.integerValue
+    guard let count, count > 0 else { return nil }
+    self.init(kind, of: storedUser)
+    self.count = count
   }
 
   /// Describes the refusal of a `SESSION.LOCK`. Returns nil for another command, or if the client

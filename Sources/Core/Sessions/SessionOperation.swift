@@ -224,9 +224,7 @@ package struct SessionOperation: Sendable, CustomStringConvertible, CustomReflec
   package func outcome(of reply: SessionReply) -> SaveOutcome { work.outcome(of: reply) }
 
   /// What this reply means for the visitor, if an operator may be asked about it.
-  package func incident(in reply: SessionReply) -> SessionIncident? {
-    SessionIncident(command.kind, work, reply)
-  }
+  package func incident(in reply: SessionReply) -> SessionIncident? { work.incident(in: reply) }
 
   /// The user that a read has found, for the session's lock. Nil for a guest.
   package func lockUser(in reply: SessionReply, _ keys: SessionKeys) -> LockUser? {

@@ -41,8 +41,7 @@ protocol SessionWork: Sendable {
   var lockRelease: LockRelease? { get }
   var turnOption: TurnOption? { get }
   func outcome(of reply: SessionReply) -> SaveOutcome
-  /// The stored form of the user whom its ``SessionIncident`` concerns. The user's ID may be empty.
-  var subject: [UInt8]? { get }
+  func incident(in reply: SessionReply) -> SessionIncident?
   var lockWait: BlockedSave.Wait? { get }
 }
 
@@ -72,7 +71,7 @@ extension SessionWork {
   var remainder: (any SessionWork)? { nil }
   var lockRelease: LockRelease? { nil }
   var turnOption: TurnOption? { nil }
-  var subject: [UInt8]? { nil }
+  func incident(in reply: SessionReply) -> SessionIncident? { nil }
   var lockWait: BlockedSave.Wait? { nil }
   func outcome(of reply: SessionReply) -> SaveOutcome {
     SaveOutcome(writingRoute: nil, turnEnd: nil)

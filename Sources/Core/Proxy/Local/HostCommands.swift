@@ -16,8 +16,7 @@ struct HostCommands: WorkerComponent {
     _ client: Client, _ arguments: [[UInt8]], on lockUpstream: Upstream? = nil
   ) -> Disposition {
     if let delay = delay(of: client, on: lockUpstream) { return delay }
-    client.hasLocks = true
-    context.outbox.append(.lock(beginHostAsk(client, arguments)))
+    ask(.command(arguments), of: client, beginHostAsk(client, arguments))
     return .doneBefore(.settle)
   }
 
@@ -55,8 +54,7 @@ struct HostCommands: WorkerComponent {
   func handleConsole(_ client: Client, _ arguments: RequestArguments) -> Disposition {
     guard client.order.isSettled else { return .wait(.settle) }
     if client.isApp { context.meter.askedConsole() }
-    context.outbox.append(.console(beginHostAsk(client, arguments.copied)))
-    return .doneBefore(.settle)
+    return askConsole(arguments.copied, of: client)
   }
 
   /// `CLIENT LIST` shows the connections of the client's user, or all of them to an administrator.
@@ -69,14 +67,22 @@ struct HostCommands: WorkerComponent {
       return .done
     }
     guard client.order.isSettled else { return .wait(.settle) }
-    let position = beginHostAsk(client, arguments.copied).position
-    let question = HostQuestion.command(["CLIENT", "LIST", filter.text].map { Array($0.utf8) })
-    context.outbox.append(.console(HostAsk(question, of: client, at: position)))
+    let question = ["CLIENT", "LIST", filter.text].map { Array($0.utf8) }
+    return askConsole(arguments.copied, as: question, of: client)
+  }
+
+  private func askConsole(_ arguments: [[UInt8]], as question: [[UInt8]]? = nil, of client: Client)
+    -> Disposition
+  {
+    let position = beginHostAsk(client, arguments)
+    context.outbox.append(
+      .console(HostAsk(.command(question ?? arguments), of: client, at: position)))
     return .doneBefore(.settle)
   }
 
-  /// Registers a command that the host answers. Without a scope, later commands must wait for it.
-  func beginHostAsk(_ client: Client, _ arguments: [[UInt8]], scope: SessionScope? = nil) -> HostAsk
+  /// Registers a command that the host answers, and returns its position. Without a scope, later
+  /// commands must wait for it.
+  func beginHostAsk(_ client: Client, _ arguments: [[UInt8]], scope: SessionScope? = nil) -> UInt64
   {
     let position = client.order.issue()
     context.meter.sent()
@@ -85,7 +91,7 @@ struct HostCommands: WorkerComponent {
     run.wait = .host
     run.arguments = arguments
     client.sessionRuns.append(run, at: position)
-    return HostAsk(.command(arguments), of: client, at: position)
+    return position
   }
 
   /// Hands over a client whose last command the host has not answered. Returns false if it cannot.

@@ -36,7 +36,7 @@ extension SessionRunner {
     _ opening: SessionOpening, of client: Client, arguments: [[UInt8]], _ scope: SessionScope? = nil
   ) -> Disposition {
     guard mayReadAhead(for: client) else { return context.refuseOverload(client) }
-    let position = hostCommands.beginHostAsk(client, arguments, scope: scope).position
+    let position = hostCommands.beginHostAsk(client, arguments, scope: scope)
     guard let run = client.sessionRuns[position] else { preconditionFailure("it was just added") }
     run.opening = opening
     for action in opening.firstActions { carryOut(action, client, position, run) }

@@ -9,7 +9,6 @@ struct LogThrottle {
   private var refusals = NoteLimiter(countMax: 64)
   private(set) var isPoolExhausted = false
   private var movedCount = 0
-  private var revocationCount = 0
 
   mutating func admits(_ thing: String, at now: Int64) -> Bool {
     clients.admit(thing, at: now) != nil
@@ -26,8 +25,7 @@ struct LogThrottle {
       return refusals.admit(subject, at: now)
     case .incident:
       // Each revocation has ended other sessions, so none is a repetition.
-      revocationCount &+= 1
-      return sessions.admit("revocation \(revocationCount)", at: now)
+      return sessions.admit(nil, at: now)
     }
   }
 

@@ -1,43 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
+import DequeModule
 
-/// Logs each subject at most once in ten seconds, and a bounded number of subjects in that time, so
-/// that events that a client can cause at will do not drown out other log lines.
+/// Logs a bounded number of events in ten seconds, and each subject only once in that time, so that
+/// events that a client can cause at will do not drown out other log lines.
 struct NoteLimiter {
-  static let everyMilliseconds: Int64 = 10_000
+  private static let periodMilliseconds: Int64 = 10_000
 
   private let countMax: Int
-  private var toldMilliseconds: [String: Int64] = [:]
-  /// No remembered subject expires before this time.
-  private var fullUntilMilliseconds = Int64.min
-  private var leftOut = 0
+  /// The events of the current period, the oldest first.
+  private var logged: Deque<(subject: String?, milliseconds: Int64)> = []
+  private var suppressedCount = 0
 
   init(countMax: Int) { self.countMax = countMax }
 
-  var count: Int { toldMilliseconds.count }
+  var count: Int { logged.count }
 
   /// Returns how many events were suppressed since the last one, or nil to suppress this one.
-  mutating func admit(_ thing: String, at now: Int64) -> Int? {
-    if let told = toldMilliseconds[thing], now - told < Self.everyMilliseconds { return leaveOut() }
-    if toldMilliseconds[thing] == nil, toldMilliseconds.count >= countMax, !makeRoom(at: now) {
-      return leaveOut()
+  ///
+  /// - Parameter subject: Nil for an event that repeats no other.
+  mutating func admit(_ subject: String?, at now: Int64) -> Int? {
+    while let oldest = logged.first, now - oldest.milliseconds >= Self.periodMilliseconds {
+      logged.removeFirst()
     }
-    toldMilliseconds[thing] = now
-    defer { leftOut = 0 }
-    return leftOut
-  }
-
-  private mutating func makeRoom(at now: Int64) -> Bool {
-    guard now >= fullUntilMilliseconds else { return false }
-    toldMilliseconds = toldMilliseconds.filter { now - $0.value < Self.everyMilliseconds }
-    guard toldMilliseconds.count >= countMax, let oldest = toldMilliseconds.values.min() else {
-      return true
+    guard count < countMax, subject == nil || !logged.contains(where: { $0.subject == subject })
+    else {
+      suppressedCount += 1
+      return nil
     }
-    fullUntilMilliseconds = oldest + Self.everyMilliseconds
-    return false
-  }
-
-  private mutating func leaveOut() -> Int? {
-    leftOut += 1
-    return nil
+    logged.append((subject, now))
+    defer { suppressedCount = 0 }
+    return suppressedCount
   }
 }

@@ -78,7 +78,11 @@ struct SessionCreate: Procedure {
   /// The option `IFNOTREVOKED`.
   private let checksLogouts: Bool
   private var data: StoredData?
-  var subject: [UInt8]? { options.user }
+
+  func incident(in reply: SessionReply) -> SessionIncident? {
+    SessionIncident(.evicted, of: options.user, endedIn: reply)
+  }
+
   private var idleMilliseconds: Int64
   private var lifeMilliseconds: Int64
   private var clock: RedisClock?

@@ -27,7 +27,10 @@ struct SessionDestroy: Procedure {
     self.nonce = nonce
   }
 
-  var subject: [UInt8]? { followed.namespace.stored(user: []) }
+  func incident(in reply: SessionReply) -> SessionIncident? {
+    SessionIncident(.destroyed, of: followed.namespace.stored(user: []), endedIn: reply)
+  }
+
   /// Nil once this command has revoked the session, so that other pending revocations are ignored.
   var target: SessionTarget? { count == 0 ? followed : nil }
 

@@ -36,7 +36,10 @@ struct SessionKill: Procedure {
     self.handle = handle
   }
 
-  var subject: [UInt8]? { user }
+  func incident(in reply: SessionReply) -> SessionIncident? {
+    SessionIncident(.killed, of: user, endedIn: reply)
+  }
+
   var confirmsEarlierRevocations: Bool { !isFound }
 
   mutating func begin() -> SessionStep {

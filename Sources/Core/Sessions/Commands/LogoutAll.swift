@@ -65,8 +65,11 @@ struct UserLogout: Procedure {
     self.skipsWait = skipsWait
   }
 
-  var subject: [UInt8]? { user }
-  var sparesOne: Bool { except != nil || !spared.isEmpty }
+  func incident(in reply: SessionReply) -> SessionIncident? {
+    var incident = SessionIncident(.logout, of: user, endedIn: reply)
+    incident?.sparesOne = except != nil || !spared.isEmpty
+    return incident
+  }
 
   var remainder: (any SessionWork)? {
     left > 0 ? IndexCleanup(flow: Flow(context), user: user) : nil

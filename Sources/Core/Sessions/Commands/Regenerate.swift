@@ -21,7 +21,7 @@ struct SessionRegenerate: Procedure {
   }
 
   /// How far the command has come. A restart after a failover continues from here.
-  private enum Phase {
+  enum Phase {
     /// Reading the session and writing its copy. A conflict returns to this phase.
     case copying
     /// This host has a pending revocation of the old id, so only an earlier run can have won.
@@ -41,19 +41,18 @@ struct SessionRegenerate: Procedure {
 
   private static let triesMax = 32
 
-  var subject: [UInt8]? { request.options.user }
   var flow: Flow<Self>
-  private var followed: SessionTarget
-  private var new: SessionTarget
-  private let request: Request
-  private var given: GivenID?
+  var followed: SessionTarget
+  var new: SessionTarget
+  let request: Request
+  private(set) var given: GivenID?
   private var required: RequiredVersion?
-  private var phase = Phase.copying
+  var phase = Phase.copying
   private var tries = 0
   /// The most recent copy, which must be deleted unless it is committed.
   private var copy: SessionCopy?
   /// The user in whose index the new id was reserved before there was a copy.
-  private var reservedUser: [UInt8]?
+  var reservedUser: [UInt8]?
   private var cachedEpoch: [UInt8]?
   /// The state of the copy. Nil if an earlier attempt or run may have written it.
   private var content: SessionHint.Content?
@@ -80,6 +79,10 @@ struct SessionRegenerate: Procedure {
     return loginHint(
       new.stored, user: user, content, globalEpoch: copy.globalEpoch,
       ttlMilliseconds: copy.expiryMilliseconds - copy.nowMilliseconds)
+  }
+
+  func incident(in reply: SessionReply) -> SessionIncident? {
+    SessionIncident(.evicted, of: request.options.user, endedIn: reply)
   }
 
   mutating func expect(_ hints: SessionHints) {
@@ -146,11 +149,6 @@ struct SessionRegenerate: Procedure {
     }
   }
 
-  /// The new session's lifetime, as far as it is known before the old session is read.
-  private var expectedLifeMilliseconds: Int64 {
-    (request.options.absoluteSeconds ?? context.configuration.absoluteSeconds) * 1000
-  }
-
   private mutating func read(_ answer: ScriptAnswer, prepared: [RESPValue]) -> SessionStep {
     if phase == .revoked { return giveUp(.reply(.noSession)) }
     switch answer.word {
@@ -190,28 +188,6 @@ struct SessionRegenerate: Procedure {
   private mutating func prepare(_ copy: SessionCopy) -> SessionStep {
     let calls = preparing(copy)
     return send(calls) { $0.write(copy, prepared: $1) }
-  }
-
-  private mutating func preparing(_ copy: SessionCopy) -> [RedisCall] {
-    guard let user = copy.user else { return [] }
-    return preparing(user, isNew: copy.keptUser == nil, lifeMilliseconds: copy.lifeMilliseconds)
-  }
-
-  /// The calls that must precede the copy: a new user's epoch, and then the index entry.
-  private mutating func preparing(_ user: [UInt8], isNew: Bool, lifeMilliseconds life: Int64)
-    -> [RedisCall]
-  {
-    let epoch = ensuringEpoch(
-      of: user, candidate: request.epoch, lifeMilliseconds: life, isUrgent: true)
-    let calls = isNew ? [epoch] : []
-    // The client knows a given id even if this command is interrupted, so the id is indexed first.
-    // With `REJECT` it is not, because an existing entry counts as admitted.
-    guard given != nil, !request.options.isRejecting else { return calls }
-    reservedUser = user
-    var entry = context.reserving(new.stored, of: user, lifeMilliseconds: bytes(life)).optional
-    // A cluster waits for that shard's replicas anyway, which saves a confirmation later.
-    entry.acknowledgesWrite = isNew && keys.isCluster
-    return calls + [entry]
   }
 
   /// A session keeps its epoch unless its user changes, so that a new id cannot undo a logout.
@@ -297,11 +273,6 @@ struct SessionRegenerate: Procedure {
     }
   }
 
-  private mutating func rename(for user: [UInt8]?, then next: @escaping Next) -> SessionStep {
-    let calls = user.map { [context.renaming(followed.stored, to: new.stored, of: $0)] }
-    return send(calls ?? []) { work, _ in next(&work) }
-  }
-
   /// Continues with `next` unless an earlier run of this command retired the old id. That run may
   /// have been interrupted, so the steps after its commit are repeated.
   private mutating func unlessRepeated(then next: @escaping Next) -> SessionStep {
@@ -330,31 +301,6 @@ struct SessionRegenerate: Procedure {
         return work.rename(for: found[1] == .null ? nil : copy.user) { $0.updateIndexes(copy) }
       }
     }
-  }
-
-  /// Updates the indexes with the new id.
-  private mutating func updateIndexes(_ copy: SessionCopy) -> SessionStep {
-    var calls = context.deactivating([followed.stored])
-    calls.append(
-      context.activating(new.stored, at: copy.nowMilliseconds, until: copy.expiryMilliseconds))
-    if let former = copy.formerUser, former != copy.user {
-      calls += context.dropping(followed.member, of: former)
-    }
-    guard let addition = addition(of: copy) else {
-      return send(calls) { work, _ in work.finish() }
-    }
-    let login = request.loginNonce.map { Login(user: addition.user, isSuccess: true, nonce: $0) }
-    return addToIndex(
-      addition.replacing, behind: calls, counting: login, at: copy.nowMilliseconds,
-      indexed: { $0.phase = .indexed }, then: { $0.finish() })
-  }
-
-  private func addition(of copy: SessionCopy) -> IndexAddition? {
-    guard let user = copy.user else { return nil }
-    var addition = request.options.addition(
-      of: new.stored, copy.absoluteMilliseconds, nonce: request.nonce)
-    (addition.user, addition.former) = (user, followed.member)
-    return addition
   }
 
   // MARK: Losing to another command
@@ -403,7 +349,7 @@ struct SessionRegenerate: Procedure {
     return word == .noMaster ? answer(isConfirmed: false) : finish()
   }
 
-  private mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
+  mutating func finish() -> SessionStep { confirm { $0.answer(isConfirmed: $1) } }
 
   var logouts: [PendingRevocation] { retirement + flow.revoked.revocations(context) }
 

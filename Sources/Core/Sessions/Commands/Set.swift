@@ -103,8 +103,24 @@ struct SessionSet: Procedure {
     return SaveOutcome(writingRoute: isChange ? parallel.route : nil, turnEnd: end)
   }
 
-  var subject: [UInt8]? {
-    flow.epochs.user?.isEmpty == false ? flow.epochs.user : followed.namespace.stored(user: [])
+  /// Returns nil unless the save was finally refused because of another request.
+  func incident(in reply: SessionReply) -> SessionIncident? {
+    let kind: SessionIncident.Kind =
+      reply == .stillLocked() ? .lock : reply == .idReplaced ? .newID : .conflict
+    guard reply.errorWord == .lockBusy, kind != .lock || !parallel.waitsLater else { return nil }
+    var incident = SessionIncident(kind, of: storedUser)
+    incident.route = parallel.label.map(SessionIncident.label)
+    // A key's name can hold a secret, as in OAuth libraries, and reports include the journal.
+    if kind == .conflict {
+      incident.cause = "another request has changed the same key"
+    } else {
+      incident.explain(reply)
+    }
+    return incident
+  }
+
+  private var storedUser: [UInt8] {
+    flow.epochs.user.flatMap { $0.isEmpty ? nil : $0 } ?? followed.namespace.stored(user: [])
   }
   var version: Int64? { required?.number }
   var target: SessionTarget? { followed }
@@ -123,7 +139,7 @@ struct SessionSet: Procedure {
   var lockWait: BlockedSave.Wait? {
     lockWaitEndMilliseconds.map { end in
       BlockedSave.Wait(
-        name: LockName(keys.lock(followed.stored)), user: Namespace.split(user: subject ?? []).user,
+        name: LockName(keys.lock(followed.stored)), user: Namespace.split(user: storedUser).user,
         route: parallel.label.map(SessionIncident.label), endMilliseconds: end)
     }
   }
