@@ -106,7 +106,8 @@ module.exports = (expressSession) => class HoldfastStore extends expressSession.
         this.#requests.close(visit);
       });
       return this.#asReader(visit, () => middleware(request, response, (/** @type {any} */ error) => {
-        const headers = error instanceof HoldfastError ? error.headers : {};
+        // express-session also calls this if the save at the end of a streamed response fails.
+        const headers = error instanceof HoldfastError && !response.headersSent ? error.headers : {};
         for (const [name, value] of Object.entries(headers)) visit.response?.setHeader(name, value);
         next(error);
       }));

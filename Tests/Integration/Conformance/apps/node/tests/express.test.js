@@ -5,7 +5,7 @@ const { Readable } = require('node:stream');
 const { test } = require('node:test');
 const { promisify } = require('node:util');
 const { Passport } = require('passport');
-const { call, connect, newStore, site, unique } = require('./support');
+const { call, connect, newStore, site, unique, until } = require('./support');
 
 const put = (key, value) => (request) => { request.session[key] = value; };
 const who = (request) => [request.user ?? null, request.session.cart ?? null];
@@ -50,6 +50,25 @@ for (const isBare of [false, true]) {
     assert.deepEqual([await visitor.read(who), (await store.devices(user)).length], [[null, 7], 1]);
     const { cookies } = await visitor.visit((request) => call(request.session, 'regenerate'));
     assert.deepEqual([cookies, await visitor.read(who), await store.devices(user)], [[], [null, null], []]);
+  });
+
+  test(`${setup}: a save that fails after a streamed response has begun fails only that response`, async (t) => {
+    const { store, failing } = await flakyStore(t);
+    const { app, browser } = await site(t, { isBare, store });
+    const [visitor, errors] = [browser(), []];
+    app.use((error, request, response, next) => next(void errors.push(error.status)));
+    await visitor.visit(put('cart', 7));
+    let finish;
+    const stream = await visitor.open((request, response) => new Promise(() => {
+      response.write('first');
+      finish = () => response.end(String(request.session.cart = 8));
+    }));
+    stream.on('error', () => {}).resume();
+    failing.add('SESSION.SET');
+    finish();
+    await until(() => errors.length > 0);
+    failing.clear();
+    assert.deepEqual([errors, await visitor.read(who)], [[503], [null, 7]]);
   });
 
   test(`${setup}: a failed write gives 503, and stores neither the login nor the data`, async (t) => {
