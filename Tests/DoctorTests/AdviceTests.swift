@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Foundation
 import TestSupport
 import Testing
@@ -152,7 +153,7 @@ struct AdviceTests {
   @Test(arguments: [(4000, true), (8000, false)] as [(Int64, Bool)])
   func aLongerDownAfterIsAdvisedWithTheWaitThatItNeeds(waitMilliseconds: Int64, isRaised: Bool) {
     var facts = DeploymentFacts.healthy
-    facts.usesFastFailover = false
+    facts.failover.usesFastFailover = false
     facts.waitMilliseconds = waitMilliseconds
     for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "1000" }
     let advice = Doctor.examine(facts).first { $0.code == "down-after-tight" }?.advice

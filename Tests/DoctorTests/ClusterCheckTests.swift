@@ -45,9 +45,11 @@ struct ClusterCheckTests {
   @Test func aHealthyClusterHasNoFindings() { #expect(findings { _ in } == []) }
 
   @Test func theRecommendedFeaturesAreOffered() {
-    let slow = findings { ($0.usesFastFailover, $0.hasSafeRestarts) = (false, true) }
+    let slow = findings {
+      ($0.failover.usesFastFailover, $0.failover.hasSafeRestarts) = (false, true)
+    }
     #expect(slow == ["crashes-wait deployment"])
-    #expect(findings { $0.hostLossMilliseconds = 0 } == ["host-loss-off deployment"])
+    #expect(findings { $0.failover.hostLossMilliseconds = 0 } == ["host-loss-off deployment"])
     #expect(findings { $0.writeRule = .count(0) } == ["durability-off deployment"])
   }
 
@@ -111,7 +113,7 @@ struct ClusterCheckTests {
   @Test func theAdvisedRulesIncludeThoseForACluster() {
     var facts = DeploymentFacts.healthy
     facts.cluster = ClusterFacts()
-    facts.usesFastFailover = true
+    facts.failover.usesFastFailover = true
     facts.nodes[0].info["acl-user"] = "holdfast"
     facts.nodes[0].missingPermissions = ["CLUSTER SLOTS"]
     let advice = Doctor.examine(facts).first { $0.code == "acl-too-narrow" }?.advice ?? ""

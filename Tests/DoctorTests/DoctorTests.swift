@@ -129,7 +129,7 @@ struct DoctorTests {
       }
     ),
     (
-      "crashes-wait", .advice, { $0.usesFastFailover = false }
+      "crashes-wait", .advice, { $0.failover.usesFastFailover = false }
     ),
     (
       "down-after-tight", .advice,
@@ -173,7 +173,7 @@ struct DoctorTests {
     ),
     ("replica-link-down", .warning, { $0.nodes[1].info["master_link_status"] = "down" }),
     ("replica-writable", .warning, { $0.nodes[1].settings["replica-read-only"] = "no" }),
-    ("repoint-off", .advice, { $0.repointsReplicas = false }),
+    ("repoint-off", .advice, { $0.failover.repointsReplicas = false }),
     (
       "repoint-denied", .warning,
       {
@@ -194,7 +194,7 @@ struct DoctorTests {
       "durability-denied", .critical,
       { $0.nodes[1].deniedPermissions = Feature.barrier(in: .sentinel).map { .init($0, .command) } }
     ),
-    ("host-loss-off", .advice, { $0.hostLossMilliseconds = 0 }),
+    ("host-loss-off", .advice, { $0.failover.hostLossMilliseconds = 0 }),
     (
       "min-replicas-zero", .advice,
       { ($0.writeRule, $0.nodes[0].settings["min-replicas-to-write"]) = (.count(0), "0") }
@@ -392,7 +392,7 @@ struct DoctorTests {
     (
       "down-after-beyond-wait",
       { facts in
-        (facts.usesFastFailover, facts.hasSafeRestarts) = (false, true)
+        (facts.failover.usesFastFailover, facts.failover.hasSafeRestarts) = (false, true)
         for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = "30000" }
       }
     ),

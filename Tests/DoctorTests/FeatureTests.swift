@@ -20,7 +20,7 @@ struct FeatureTests {
   func everyPermissionOfAnEnabledFeatureIsReported(kind: DeploymentKind, feature: Feature) {
     for permission in feature.permissions(in: kind) {
       let found = findings { facts in
-        facts.avoidsSlowNodes = true
+        facts.failover.avoidsSlowNodes = true
         if kind != .sentinel { facts.masterName = nil }
         if kind == .cluster { facts.cluster = ClusterFacts() }
         if permission.isForSentinels {
@@ -53,7 +53,7 @@ struct FeatureTests {
     #expect([Feature.fastFailover].permissions(in: .cluster).contains(.clientPause))
     #expect(![Feature.repointing, .durability].permissions(in: .sentinel).contains(.clientPause))
     let found = findings {
-      $0.hasSafeRestarts = true
+      $0.failover.hasSafeRestarts = true
       $0.nodes[1].deniedPermissions = [DeniedPermission(.clientPause, .command)]
     }
     #expect(found.map(\.advice) == ["Run ACL SETUSER USER +client|pause on every node."])
@@ -87,7 +87,7 @@ struct FeatureTests {
   @Test(arguments: ["1000", "2000", "5000", "10000"])
   func fastFailoverIsOfferedWithAnyTimeout(timeout: String) throws {
     let found = findings { facts in
-      facts.usesFastFailover = false
+      facts.failover.usesFastFailover = false
       for index in 0..<3 { facts.sentinels[index].settings["down-after-milliseconds"] = timeout }
     }
     let advice = try #require(found.first { $0.code == "crashes-wait" }).advice
@@ -109,13 +109,17 @@ struct FeatureTests {
   }
 
   @Test(arguments: [0, 1, nil]) func hostLossDetectionIsOfferedWithoutOtherClients(count: Int?) {
-    let found = findings { ($0.hostLossMilliseconds, $0.nodes[0].directClientCount) = (0, count) }
+    let found = findings {
+      ($0.failover.hostLossMilliseconds, $0.nodes[0].directClientCount) = (0, count)
+    }
     #expect(found.map(\.code) == (count == 0 ? ["host-loss-off"] : []))
   }
 
   @Test(arguments: [false, true]) func aNodeThatCannotBeHeldGetsAWarning(hasSafeRestarts: Bool) {
     let found = findings {
-      ($0.hasSafeRestarts, $0.nodes[1].settings["repl-diskless-sync"]) = (hasSafeRestarts, "no")
+      ($0.failover.hasSafeRestarts, $0.nodes[1].settings["repl-diskless-sync"]) = (
+        hasSafeRestarts, "no"
+      )
     }
     #expect(found.map(\.code) == (hasSafeRestarts ? [] : ["restart-unsafe"]))
     #expect(found.allSatisfy { $0.severity == .warning && $0.advice.contains("diskless-sync yes") })
@@ -130,8 +134,8 @@ struct FeatureTests {
     }
     let (failover, list) = (try permission("SENTINEL FAILOVER"), try permission("CLIENT LIST"))
     #expect(pause { _ in } == [500, 1000, 7500])
-    #expect(pause { $0.hostLossMilliseconds = 1500 } == [500, 1900, 7500])
-    #expect(pause { $0.repointsReplicas = false } == [1500, 2000, 7500])
+    #expect(pause { $0.failover.hostLossMilliseconds = 1500 } == [500, 1900, 7500])
+    #expect(pause { $0.failover.repointsReplicas = false } == [1500, 2000, 7500])
     #expect(pause { $0.writeRule = .inSync(minReplicas: 1) } == [700, 1200, 7500])
     let unpaused = pause {
       ($0.writeRule, $0.nodes[1].deniedPermissions) = (
@@ -139,12 +143,12 @@ struct FeatureTests {
       )
     }
     #expect(unpaused == [1500, 2000, 7500])
-    #expect(pause { $0.hostLossMilliseconds = 0 } == [500, 7500, 7500])
+    #expect(pause { $0.failover.hostLossMilliseconds = 0 } == [500, 7500, 7500])
     #expect(
       pause { $0.nodes[1].deniedPermissions = [DeniedPermission(list, .command)] } == [
         500, 7500, 7500,
       ])
-    #expect(pause { $0.usesFastFailover = false } == [6500, 7500, 7500])
+    #expect(pause { $0.failover.usesFastFailover = false } == [6500, 7500, 7500])
     #expect(
       pause { $0.sentinels[0].deniedPermissions = [DeniedPermission(failover, .command)] } == [
         6500, 7500, 7500,

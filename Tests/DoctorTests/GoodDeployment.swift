@@ -17,11 +17,8 @@ extension DeploymentFacts {
     var facts = Self()
     facts.masterName = "main"
     facts.isAuthenticated = true
-    facts.usesFastFailover = true
-    facts.repointsReplicas = true
-    facts.hostLossMilliseconds = 600
+    facts.failover.hostLossMilliseconds = 600
     facts.writeRule = .inSync(minReplicas: 1)
-    facts.isExactlyOnce = true
     facts.allowedNetworks = ["127.0.0.0/8", "10.0.0.0/8"]
     facts.sentinels = (1...3).map { index in
       var sentinel = server("10.0.1.\(index)", 26379, "sentinel")

@@ -24,8 +24,8 @@ import Testing
   private static func promoted(_ mode: EarlyCutOver, isPlanned: Bool) -> Driver {
     var driver =
       isPlanned
-      ? Driver.planned(selecting: true) { $0.earlyCutOver = mode }
-      : Driver.crashed { $0.earlyCutOver = mode }
+      ? Driver.planned(selecting: true) { $0.policy.earlyCutOver = mode }
+      : Driver.crashed { $0.policy.earlyCutOver = mode }
     driver.promoteB()
     return driver
   }

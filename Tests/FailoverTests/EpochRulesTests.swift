@@ -235,7 +235,7 @@ import Testing
   }
 
   @Test func writesDoNotWaitForSentinelsThatNameAReplica() {
-    var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
+    var driver = Driver.planned(selecting: true) { $0.policy.earlyCutOver = .never }
     driver.promoteB()
     driver.change(Driver.b, to: .replica(at: 1000))
     driver.pass(1500) { $0.pollAll(names: Driver.b, epoch: 2) }

@@ -16,7 +16,7 @@ import Testing
     speeds: NodeSpeeds = NodeSpeeds(),
     records: (Int) -> [ReplicaRecord]
   ) -> Bool {
-    var driver = TrackerDriver { $0.usesFastFailover = true }
+    var driver = TrackerDriver()
     driver.downAfterMilliseconds = 5000
     driver.nodes[master] = .master(at: 1000)
     for number in 1...3 { driver.poll(number, names: master, replicas: records(number)) }

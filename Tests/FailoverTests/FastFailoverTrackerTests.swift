@@ -13,7 +13,7 @@ import Testing
 
   /// Serving `a`, with `b` as its one replica that has everything.
   private static func serving(usesFastFailover: Bool = true) -> Driver {
-    var driver = Driver { $0.usesFastFailover = usesFastFailover }
+    var driver = Driver { $0.policy.usesFastFailover = usesFastFailover }
     driver.downAfterMilliseconds = 5000
     driver.nodes[a] = .master(at: 1000)
     driver.nodes[b] = .replica(at: 1000)

@@ -247,7 +247,7 @@ import Testing
   @Test(arguments: ends.indices) func liftsOnlyWhenAllAgree(index: Int) {
     let row = Self.ends[index]
     // Not followed early: the fence is looked at alone.
-    var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
+    var driver = Driver.planned(selecting: true) { $0.policy.earlyCutOver = .never }
     driver.nodes[Self.a] = row.old
     driver.nodes[Self.b] = row.replica
     driver.pass(1000, tick: 10) { if row.hasFlag { $0.leading() } else { $0.idle() } }
@@ -300,7 +300,7 @@ import Testing
 
   /// A leader that is started again knows nothing of what it had begun.
   @Test func fenceLiftsIfRestartedLeaderForgotPromotion() {
-    var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
+    var driver = Driver.planned(selecting: true) { $0.policy.earlyCutOver = .never }
     driver.promoteB()
     driver.lose(1)
     driver.pass(3000, each: RollbackTests.survivors)
@@ -331,7 +331,7 @@ import Testing
   @Test(arguments: unforgotten.indices) func fenceStaysWhileSentinelMayCompletePromotion(index: Int)
   {
     let row = Self.unforgotten[index]
-    var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
+    var driver = Driver.planned(selecting: true) { $0.policy.earlyCutOver = .never }
     driver.promoteB()
     driver.pass(3000) {
       $0.idle(1)
@@ -343,7 +343,7 @@ import Testing
 
   /// The survivors look every ten seconds.
   @Test func revertedPromotionEndsWaitForLeader() {
-    var driver = Driver.planned(selecting: true) { $0.earlyCutOver = .never }
+    var driver = Driver.planned(selecting: true) { $0.policy.earlyCutOver = .never }
     driver.promoteB()
     driver.lose(1)
     driver.pass(9000, each: RollbackTests.survivors)
@@ -437,7 +437,7 @@ import Testing
   }
 
   @Test func masterRestartKeepsFence() {
-    var driver = Driver.planned()
+    var driver = Driver.planned { $0.policy.usesFastFailover = false }
     driver.nodes[Self.a] = .master("run-a2")
     driver.pass(200) {
       $0.poll(2, names: Self.a)

@@ -22,7 +22,7 @@ import Testing
 
   /// Where people want requests to wait whatever happens.
   @Test func aLostQuorumIsWaitedForIfSet() {
-    var driver = Driver { $0.whenImpossible = .wait }
+    var driver = Driver { $0.policy.whenImpossible = .wait }
     driver.pollAll(names: Driver.a)
     driver.nodes[Driver.a] = .down
     driver.report(.closed)

@@ -23,7 +23,7 @@ import Testing
     as master: Driver.Node = .master("run-a2"), replica: Driver.Node = orphan(at: 1000),
     after delay: Int64 = 0, maintenance: Maintenance = .none, isFast: Bool = true
   ) -> Driver {
-    var driver = Driver { $0.usesFastFailover = isFast }
+    var driver = Driver { $0.policy.usesFastFailover = isFast }
     driver.downAfterMilliseconds = 5000
     driver.nodes[Driver.a] = .says(
       NodeIdentity(
@@ -75,7 +75,7 @@ import Testing
 
   @Test(arguments: [true, false], [0, 3000] as [Int64])
   func aFailedPromotionIsNotRolledBackToOlderData(isFast: Bool, downtime: Int64) {
-    var driver = Driver.crashed { $0.usesFastFailover = isFast }
+    var driver = Driver.crashed { $0.policy.usesFastFailover = isFast }
     driver.promoteB()
     driver.lose(1)
     driver.pass(downtime, tick: 100, each: RollbackTests.survivors)

@@ -233,7 +233,7 @@ import Testing
   }
 
   @Test func restartAtTheSameAddressIsANewGenerationOnceAMajorityConfirms() {
-    var driver = Driver.settled()
+    var driver = Driver.settled { $0.policy.usesFastFailover = false }
     driver.nodes[Driver.a] = .master("run-a2")
     driver.report(.closed)
     #expect(driver.view.isWaiting)

@@ -9,8 +9,8 @@ import Testing
   typealias Driver = TrackerDriver
 
   /// All is well, and the lists are some seconds old.
-  private static func idle() -> Driver {
-    var driver = Driver.withReplicas()
+  private static func idle(configure: (inout TrackerConfiguration) -> Void = { _ in }) -> Driver {
+    var driver = Driver.withReplicas(configure: configure)
     driver.pass(8000)
     driver.polls = []
     return driver
@@ -78,7 +78,7 @@ import Testing
   }
 
   @Test func deadMasterIsProbedRarelyOnceMarkedDown() {
-    var driver = Self.idle()
+    var driver = Self.idle { $0.policy.usesFastFailover = false }
     driver.nodes[Driver.a] = .dead
     driver.report(.closed)
     driver.announce(2, "+sdown", FenceTests.aboutA)

@@ -154,7 +154,7 @@ import Testing
 
   /// It is about to be replaced again, and may have lost its data.
   @Test func doesNotRollBackToRestartedMasterMarkedDown() {
-    var driver = Driver.crashed()
+    var driver = Driver.crashed { $0.policy.usesFastFailover = false }
     driver.promoteB()
     driver.lose(1)
     driver.nodes[Self.a] = .master("run-a2")

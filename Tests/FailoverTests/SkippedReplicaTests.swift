@@ -29,7 +29,7 @@ struct SkippedReplicaTests {
   }
 
   private func host(isRestricted: Bool, _ speeds: NodeSpeeds) -> TrackerDriver {
-    var driver = TrackerDriver { $0.usesFastFailover = true }
+    var driver = TrackerDriver()
     (driver.downAfterMilliseconds, driver.restrictions[1]) = (5000, isRestricted ? .active : nil)
     driver.nodes[master] = .master(at: 1000)
     poll(&driver, recorded: 900)

@@ -162,7 +162,7 @@ import Testing
   }
 
   @Test func recordsMasterRestartAsRestart() {
-    var driver = Driver.withReplicas()
+    var driver = Driver.withReplicas { $0.policy.usesFastFailover = false }
     driver.nodes[Self.a] = .master("run-a2")
     driver.report(.closed)
     let reported = driver.now

@@ -184,8 +184,8 @@ struct TrackerDriver {
   }
 
   /// All agree on `a` by epoch 1, verified.
-  static func settled() -> TrackerDriver {
-    var driver = TrackerDriver()
+  static func settled(configure: (inout TrackerConfiguration) -> Void = { _ in }) -> TrackerDriver {
+    var driver = TrackerDriver(configure: configure)
     driver.pollAll(names: a)
     return driver
   }

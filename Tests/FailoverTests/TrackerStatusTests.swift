@@ -35,7 +35,7 @@ import Testing
   // MARK: What is waited for
 
   @Test func describesPendingFailoverStep() {
-    var driver = Driver.withReplicas { $0.whenImpossible = .wait }
+    var driver = Driver.withReplicas { $0.policy.whenImpossible = .wait }
     #expect(driver.tracker.status.awaited == nil)
     func awaits(_ words: String, _ comment: Comment) {
       let awaited = driver.tracker.status.awaited ?? "nothing"
@@ -154,7 +154,7 @@ import Testing
   }
 
   @Test func adviceOnADeadMasterPutsTheFailoverBeforeItsStart() throws {
-    var driver = Driver.withReplicas { $0.whenImpossible = .wait }
+    var driver = Driver.withReplicas { $0.policy.whenImpossible = .wait }
     driver.nodes[Driver.a] = .dead
     driver.report(.closed)
     for number in 1...3 { driver.poll(number, names: Driver.a, flags: .subjectivelyDown) }

@@ -140,11 +140,11 @@ final class ClientFuzz {
   private func announce(
     _ state: MasterView.State = .serving(isProvisional: false), fence: Fence? = nil
   ) {
-    host.masterChanged(
-      MasterView(
-        generation: generation, address: NodeAddress(host: "127.0.0.1", port: current.port),
-        runID: current.runID, state: state, fence: fence, replicaCount: 2,
-        failoverNumber: generation))
+    var view = MasterView(
+      generation: generation, address: NodeAddress(host: "127.0.0.1", port: current.port),
+      runID: current.runID, state: state, fence: fence, failoverNumber: generation)
+    view.setHealthyReplicas(FakeMaster.replicas(count: 2), isCluster: false)
+    host.masterChanged(view)
   }
 
   /// As a failover brings it, without a loss.

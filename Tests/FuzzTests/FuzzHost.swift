@@ -260,6 +260,17 @@ final class FuzzHost {
 }
 
 extension ProxyConfiguration {
+  /// Replaces some of the protections that are on by default.
+  private mutating func optOut(_ random: inout SimulationRandom) {
+    if random.chance(70) { replay = .standard }
+    let replicas: ReplicaChoice = random.pick([.inSync, .all, .count(1)])
+    durability = random.chance(40) ? .replicated(replicas, timeoutMilliseconds: 50) : .async
+    isExactlyOnce = random.chance(50)
+    closesSubscribers = random.chance(30)
+    if random.chance(50) { sessionLeaseMilliseconds = 0 }
+    blockingMax = random.pick([0, 2])
+  }
+
   /// Any that settings could make.
   mutating func vary(_ random: inout SimulationRandom, isCluster: Bool) {
     linksPerGroup = random.number(1...3)
@@ -271,11 +282,7 @@ extension ProxyConfiguration {
     inFlightPerClientMax = random.pick([1, 5, 1024])
     inFlightMax = random.pick([20, 100_000])
     outputBytesPerClientMax = random.pick([100_000, 64 << 20])
-    replay = random.chance(30) ? .strict : .standard
-    durability =
-      random.chance(20)
-      ? .replicated(random.chance(50) ? .all : .count(1), timeoutMilliseconds: 50) : .async
-    isExactlyOnce = linksPerGroup > 1
+    if random.chance(50) { optOut(&random) }
     pendingRevocationsMax = random.pick([2, 10_000])
     keysMax = random.pick([1, 10_000])
     areKeyspaceEventsOpen = random.chance(50)

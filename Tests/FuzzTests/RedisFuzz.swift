@@ -139,11 +139,13 @@ final class RedisFuzz {
 
   private func announce(_ state: MasterView.State, fence: Fence? = nil) {
     let replicas = nonsense.percent == 0 ? 2 : random.pick([0, 1, 2, 2, MasterRecord.countMax])
-    host.masterChanged(
-      MasterView(
-        generation: generation, address: NodeAddress(host: "127.0.0.1", port: current.port),
-        runID: random.chance(95) ? current.runID : nil, state: state, fence: fence,
-        replicaCount: replicas, failoverNumber: failoverNumber))
+    var view = MasterView(
+      generation: generation, address: NodeAddress(host: "127.0.0.1", port: current.port),
+      runID: random.chance(95) ? current.runID : nil, state: state, fence: fence,
+      failoverNumber: failoverNumber)
+    view.setHealthyReplicas(FakeMaster.replicas(count: min(replicas, 3)), isCluster: false)
+    view.replicaCount = replicas
+    host.masterChanged(view)
   }
 
   private func changeView() {

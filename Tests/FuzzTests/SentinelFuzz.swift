@@ -30,7 +30,9 @@ final class SentinelFuzz {
     now = random.pick([0, 1000, 1 << 40])
     var configuration = TrackerConfiguration(
       masterName: Self.master, seeds: Array(Self.sentinels.prefix(random.number(1...3))))
-    configuration.earlyCutOver = random.pick([.never, .crash, .always])
+    configuration.policy.earlyCutOver = random.pick([.never, .crash, .always])
+    if random.chance(20) { configuration.policy = configuration.policy.watchingOnly }
+    if random.chance(30) { configuration.policy.hostLossMilliseconds = 600 }
     configuration.sentinelsMax = random.pick([4, 32])
     tracker =
       random.chance(5)

@@ -58,7 +58,8 @@ struct RedundancyReportTests {
   {
     let address = NodeAddress(host: "s", port: 26379)
     let configuration = MonitorConfiguration(
-      mode: isFixed ? .fixed(address) : .sentinels(addresses: [address], masterName: "m"))
+      mode: isFixed ? .fixed(address) : .sentinels(addresses: [address], masterName: "m"),
+      policy: FailoverPolicy())
     let monitor = TopologyMonitor(
       configuration: configuration, group: MultiThreadedEventLoopGroup.singleton, onView: { _ in },
       onNote: { _ in })

@@ -15,7 +15,7 @@ import Testing
       state: .serving(isProvisional: false))
     view.isConfirmationOverdue = true
     var settings = Settings()
-    settings.hostLossMilliseconds = writes ? 1000 : 0
+    settings.failover.hostLossMilliseconds = writes ? 1000 : 0
     settings.gateway.proxy.sessionLeaseMilliseconds = sessions ? 5000 : 0
     let lapse = try #require(WriteLeaseLapse(TrackerStatus(view: view), settings))
     for text in [lapse.reason, lapse.trouble.text] {

@@ -53,7 +53,8 @@ struct GenerationTests {
       file: folder.write("f.yaml", yaml), environment: [:], flags: [])
     let addresses = isCluster ? settings.cluster.addresses : settings.sentinel.addresses
     #expect(addresses.map(\.host) == Self.hosts && settings.durability.isInSync)
-    #expect(settings.spreadsMasters == isCluster && settings.gateway.proxy.closesSubscribers)
+    #expect(
+      settings.failover.spreadsMasters == isCluster && settings.gateway.proxy.closesSubscribers)
   }
 
   @Test func neverReusesOrReplacesCredentials() throws {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Doctor
+import Failover
 import Settings
 import TestSupport
 import Testing
@@ -42,7 +43,7 @@ struct PreviousSettingsTests {
       """
     let (settings, warnings) = try rewrite(text)
     #expect(warnings == [])
-    #expect(settings.hostLossMilliseconds == 1500 && !settings.repointsReplicas)
+    #expect(settings.failover.hostLossMilliseconds == 1500 && !settings.failover.repointsReplicas)
   }
 
   @Test func keepsEveryKeyOfAFullListing() throws {

@@ -91,12 +91,12 @@ struct RecommendationTests {
       settings: recommend(declining: declined).settings)
     let settings = try Settings.load(
       file: TestDirectory().write("f.yaml", text.yaml), environment: [:], flags: [])
-    #expect((!settings.usesFastFailover) == declined.contains(.fastFailover))
-    #expect(settings.repointsReplicas != declined.contains(.repointing))
+    #expect((!settings.failover.usesFastFailover) == declined.contains(.fastFailover))
+    #expect(settings.failover.repointsReplicas != declined.contains(.repointing))
     #expect(
-      settings.hostLossMilliseconds
+      settings.failover.hostLossMilliseconds
         == (declined.isDisjoint(with: [.fastFailover, .hostLoss]) ? 600 : 0))
-    #expect(settings.avoidsSlowNodes != declined.contains(.slowNodes))
+    #expect(settings.failover.avoidsSlowNodes != declined.contains(.slowNodes))
     #expect(settings.durability.isInSync != declined.contains(.durability))
     #expect(settings.durability.exactlyOnce != declined.contains(.exactlyOnce))
   }

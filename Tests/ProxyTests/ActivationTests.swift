@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import RESP
 import Testing
@@ -40,7 +41,7 @@ import Testing
   @Test(arguments: [(1, 1, [1]), (1, 2, [1]), (10, 2, [5, 5]), (250, 1, [100, 100, 50])])
   func countsNewSessionsInOneCallPerLink(clients: Int, links: Int, calls: [Int]) {
     let master = Self.master()
-    let rig = Rig.serving(master) { $0.linksPerGroup = links }
+    let rig = Rig.serving(master) { ($0.linksPerGroup, $0.durability) = (links, .async) }
     let visitors = Self.visit(rig, count: clients)
     rig.endIteration()
     #expect(master.readyConnections.count { !$0.inbox.isEmpty } == min(clients, links))

@@ -101,6 +101,7 @@ import Testing
 
   @Test(arguments: [true, false])
   func subscriptionsSurviveResume(_ isSwitched: Bool) {
+    let rig = Rig.serving(old) { ($0.sparesMax, $0.closesSubscribers) = (3, false) }
     let client = rig.connect()
     rig.send(client, "HELLO 3", "SUBSCRIBE c", "BLPOP q 30")
     rig.advance(10_000)
@@ -274,6 +275,7 @@ import Testing
     let waiting = rig.connect()
     let quiet = rig.connect()
     old.isHoldingWaits = true
+    rig.send(waiting, "HOLDFAST.DURABILITY ASYNC")
     rig.send(popping, "BLPOP q 0")
     #expect(rig.send(waiting, "SET a 1", "WAIT 9 600000") == ["+OK"])
     rig.send(quiet, "PING")

@@ -56,7 +56,7 @@ import Testing
     let master = FakeMaster()
     let rig = Rig.serving(master, Self.configure)
     rig.send(rig.connect(), line)
-    #expect(master.log.last == other ?? line)
+    #expect(master.log.contains(other ?? line))
   }
 
   @Test func rewritesInsideTransaction() {
@@ -76,8 +76,8 @@ import Testing
     }
     rig.send(rig.connect(), "SET php:a_LOCK 1 NX PX 5", "DEL php:a", "SETEX php:a 5 1")
     #expect(
-      master.log.suffix(3).map { $0.split(separator: " ").last } == ["5", "5000", "1"])
-    #expect(master.log.filter { $0.hasPrefix("EVAL") }.count == 2)
+      master.store.executed.map { $0.split(separator: " ").last } == ["5", "5000", "1"])
+    #expect(master.store.executed.filter { $0.hasPrefix("EVAL") }.count == 2)
     #expect(rig.endings.contains { if case .driverFreed = $0 { true } else { false } })
   }
 
@@ -88,7 +88,10 @@ import Testing
   ])
   func rewrittenCommandsAreRetried(_ line: String, _ answer: String) {
     let master = FakeMaster()
-    let rig = Rig.serving(master, Self.configure)
+    let rig = Rig.serving(master) {
+      Self.configure(&$0)
+      ($0.durability, $0.replay) = (.async, .standard)
+    }
     let client = rig.connect()
     rig.push(client, line)
     rig.endIteration()
@@ -102,6 +105,6 @@ import Testing
     let master = FakeMaster()
     let rig = Rig.serving(master)
     rig.send(rig.connect(), "SET sess:a 1", "DEL php:a")
-    #expect(master.log.suffix(2) == ["SET sess:a 1", "DEL php:a"])
+    #expect(master.store.executed == ["SET sess:a 1", "DEL php:a"])
   }
 }

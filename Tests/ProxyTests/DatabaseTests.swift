@@ -154,7 +154,7 @@ import Testing
     #expect(rig.send(client, "SELECT 200", "GET a") == ["+OK", "nil"], "idle ones make room")
   }
 
-  @Test func aRefusedDatabaseCostsOneConnection() {
+  @Test func aRefusedDatabaseCostsOneConnectionForReadsAndOneForWrites() {
     let master = FakeMaster()
     let rig = Rig.serving(master) { $0.linksPerGroup = 4 }
     let client = rig.connect()
@@ -162,7 +162,7 @@ import Testing
     for number in 16..<200 {
       #expect(rig.send(client, "SELECT \(number)") == [Self.outOfRange])
     }
-    #expect(rig.connectCount - before == 1, "there is no higher one either")
+    #expect(rig.connectCount - before == 2, "there is no higher one either")
   }
 
   @Test func selectWorksOnDedicatedConnection() {

@@ -10,7 +10,10 @@ import Testing
 @Suite struct Deadlines {
   @Test func masterWaitAndRetryShareOneDeadline() {
     let old = FakeMaster()
-    let rig = Rig { $0.waitMilliseconds = 1_000 }
+    let rig = Rig {
+      $0.durability = .async
+      $0.waitMilliseconds = 1_000
+    }
     let client = rig.connect()
     rig.push(client, "SET a 1")
     rig.advance(800)
@@ -50,7 +53,7 @@ import Testing
   @Test func eachSubscribeGetsNewDeadline() {
     let rig = Rig.serving {
       $0.sparesMax = 1
-      $0.dedicatedMax = 1
+      ($0.dedicatedMax, $0.blockingMax) = (1, 0)
       $0.waitMilliseconds = 1_000
     }
     let holder = rig.connect()
@@ -70,7 +73,10 @@ import Testing
 
   @Test func returnsRedisErrorAtDeadline() {
     let master = FakeMaster()
-    let rig = Rig.serving(master) { $0.waitMilliseconds = 500 }
+    let rig = Rig.serving(master) {
+      $0.blockingMax = 0
+      $0.waitMilliseconds = 500
+    }
     let client = rig.connect()
     let words = "MISCONF Redis is configured to save RDB snapshots"
     master.fault = { line, _ in line.hasPrefix("SET") ? .error(words) : nil }
@@ -122,7 +128,7 @@ import Testing
     let rig = Rig.serving(master) { $0.waitMilliseconds = 1_000 }
     var count = 0
     master.fault = { line, connection in
-      guard line == "SELECT 1", !master.log.contains("MULTI"), connection.database == 0,
+      guard line == "SELECT 1", connection.database == 0,
         master.log.suffix(2).first?.hasPrefix("HELLO") != true, count < times
       else { return nil }
       count += 1
@@ -138,7 +144,7 @@ import Testing
     rig.advance(900)
     #expect(client.replies() == ["+OK", "+OK", "+QUEUED", "[+OK]"])
     #expect(!client.isClosed)
-    #expect(master.store.values == [1: ["a": "1"]])
+    #expect(master.store.appValues == [1: ["a": "1"]])
     rig.expectNothingHeld()
   }
 
@@ -170,9 +176,11 @@ import Testing
     master.log = []
     #expect(
       rig.send(client, "MULTI", "SET a 2", "EXEC") == ["+OK", "+QUEUED", "[+OK]"])
-    #expect(master.log.first == "MULTI", "nothing to prepare: \(master.log)")
+    #expect(
+      !master.log.prefix { $0 != "MULTI" }.contains("SELECT 1"), "nothing to prepare: \(master.log)"
+    )
     #expect(rig.send(rig.connect(), "MULTI", "SET b 1", "EXEC").last == "[+OK]")
-    #expect(master.store.values == [1: ["a": "2"], 0: ["b": "1"]])
+    #expect(master.store.appValues == [1: ["a": "2"], 0: ["b": "1"]])
   }
 
   @Test func rejectedMultiStartsNoTransaction() {

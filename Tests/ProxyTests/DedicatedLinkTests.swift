@@ -246,6 +246,8 @@ private func words(_ replies: [String]) -> [String] {
   @Test func disconnectReleasesDedicatedConnection() {
     let master = FakeMaster()
     let rig = Rig.serving(master)
+    rig.send(rig.connect(), "MULTI", "SET warm 1", "EXEC")
+    let ready = rig.worker.statistics.linksReady
     for _ in 0..<3 {
       let client = rig.connect()
       rig.send(client, "BLPOP q 0")
@@ -254,7 +256,7 @@ private func words(_ replies: [String]) -> [String] {
       rig.advance(100)
     }
     rig.expectNothingHeld()
-    #expect(rig.worker.statistics.linksReady == 2)
+    #expect(rig.worker.statistics.linksReady == ready)
   }
 }
 
@@ -318,7 +320,7 @@ private func words(_ replies: [String]) -> [String] {
   @Test func staleConnectionKillIsNotSentToAnotherServer() {
     let store = FakeStore()
     let old = FakeMaster(store: store)
-    let rig = Rig.serving(old)
+    let rig = Rig.serving(old) { $0.durability = .async }
     let client = rig.connect()
     rig.send(client, "WATCH w")
     old.isFrozen = true

@@ -106,6 +106,8 @@ import Testing
     let (rig, master) = rig(2_000)
     let holder = rig.connect()
     let first = rig.connect()
+    // A replicated write would be retried, because its stamp is absent.
+    rig.send(first, "HOLDFAST.DURABILITY ASYNC")
     rig.send(holder, "SET S:a_LOCK t NX PX 60000")
     #expect(rig.send(first, "SET S:a_LOCK u NX PX 60000").isEmpty)
     var isLost = false

@@ -88,7 +88,7 @@ import Testing
     let master = FakeMaster()
     (master.replicaCount, master.isHoldingWaits) = (0, true)
     master.fault = { line, _ in
-      line.hasPrefix("LPOP") ? .bytes(Array("$3\r\njob\r\n".utf8), isLast: false) : nil
+      line.hasPrefix("LPOP") ? .result(Array("$3\r\njob\r\n".utf8)) : nil
     }
     let rig = Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }
     let client = rig.connect()
@@ -119,7 +119,7 @@ import Testing
 
   @Test func aFailoverEndsTheFailuresThatItCaused() {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     rig.advance(2000)
     master.isFrozen = true

@@ -96,7 +96,7 @@ import Testing
   @Test(arguments: [true, false])
   func replyReceivedDuringStallIsHeldUntilMasterIsVerified(isUsed: Bool) {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.ignoreReplicas() }
     let client = connectAnswered(rig, master, "SET a 1") {
       if !isUsed { rig.announce(.waiting(reason: "no answer")) }
       rig.now += 3000
@@ -155,7 +155,7 @@ import Testing
   /// Nothing happened, or this process stood still for a moment, and missed how a failover began.
   @Test(arguments: [true, false]) func firstWriteAfterIdleGapIsHeldForFreshView(isReplaced: Bool) {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.ignoreReplicas() }
     let (writer, reader) = (rig.connect(), rig.connect())
     rig.send(writer, "PING")
     rig.now += 300
@@ -186,7 +186,10 @@ import Testing
     _ command: String, _ reply: String, _ executedThere: Int
   ) {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) {
+      $0.ignoreReplicas()
+      $0.replay = .standard
+    }
     let client = connectAnswered(rig, master, command) { rig.fence() }
     let next = FakeMaster(port: 6380, runID: "run-b")
     rig.serve(next)
@@ -198,7 +201,10 @@ import Testing
   @Test(arguments: ["SET a 1", "INCR a"])
   func heldReplyBecomesUncertainAtDeadline(_ command: String) {
     let master = FakeMaster()
-    let rig = Rig.serving(master) { $0.waitMilliseconds = 500 }
+    let rig = Rig.serving(master) {
+      $0.ignoreReplicas()
+      $0.waitMilliseconds = 500
+    }
     let client = connectAnswered(rig, master, command) { rig.fence() }
     #expect(client.replies().isEmpty)
     rig.advance(700)

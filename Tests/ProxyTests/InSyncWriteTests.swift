@@ -145,7 +145,7 @@ import Testing
     let shard = InSyncShard(replicas: [1])
     shard.acknowledging = []
     shard.redis.server.fault = { line, _ in
-      line.hasPrefix("EVAL") ? .bytes(Array("$3\r\njob\r\n".utf8), isLast: false) : nil
+      line.hasPrefix("EVAL") ? .result(Array("$3\r\njob\r\n".utf8)) : nil
     }
     #expect(shard.send("EVAL x 1 queue", for: 2800).isEmpty)
     shard.report(down: [], evidence: isCutOff ? .outdated([]) : .current)

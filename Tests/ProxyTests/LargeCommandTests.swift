@@ -89,7 +89,7 @@ import Testing
     }
     rig.advance(200)
     #expect([before, greedy, behind].flatMap { $0.replies() } == ["+OK", "+OK", "+OK", "+OK"])
-    #expect(master.store.values == [0: ["big": Self.value, "a": "1", "b": "2"]])
+    #expect(master.store.appValues == [0: ["big": Self.value, "a": "1", "b": "2"]])
     rig.expectNothingHeld()
   }
 }

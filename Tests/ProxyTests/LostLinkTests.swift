@@ -120,12 +120,16 @@ private func words(_ replies: [String]) -> [String] {
   }
 }
 
+/// Asynchronous writes have no stamp, so their class decides whether they are retried.
 @Suite struct LostLinkTests {
   private func lost(
     _ commands: [String], executed: Int = 0, _ change: (inout ProxyConfiguration) -> Void = { _ in }
   ) -> (Rig, FakeMaster, FakeClient, [String]) {
     let master = FakeMaster()
-    let rig = Rig.serving(master, change)
+    let rig = Rig.serving(master) {
+      ($0.durability, $0.replay) = (.async, .standard)
+      change(&$0)
+    }
     let client = rig.connect()
     // The first use of an unknown command waits for its flags.
     if commands == ["WHO.KNOWS a"] { rig.send(client, "WHO.KNOWS") }
@@ -178,7 +182,7 @@ private func words(_ replies: [String]) -> [String] {
 
   @Test func unsentCommandsAreAlwaysRetried() {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     rig.push(client, "INCR a")
     rig.endIteration()
@@ -233,7 +237,7 @@ private func words(_ replies: [String]) -> [String] {
 
   @Test func newMasterGetsWhatTheOldOneDidNotAnswer() {
     let old = FakeMaster()
-    let rig = Rig.serving(old)
+    let rig = Rig.serving(old) { $0.durability = .async }
     let client = rig.connect()
     rig.push(client, "SET a 1", "INCR b", "GET a")
     rig.endIteration()
@@ -391,13 +395,13 @@ private func words(_ replies: [String]) -> [String] {
 
   @Test func garbageFromRedisEndsTheLink() throws {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     master.isHoldingReplies = true
     rig.push(client, "GET a", "SET b 1")
     rig.pump()
     let connection = try #require(rig.shared(master))
-    connection.outbox = Array("$-1\r\n?garbage".utf8)
+    connection.outbox = Array("$-1\r\n?garbage\r\n".utf8)
     master.isHoldingReplies = false
     rig.pump()
     rig.advance(200)

@@ -64,11 +64,9 @@ import Testing
       rig.push(client, [byte])
       rig.pump()
     }
-    for (id, connection) in rig.sortedConnections {
-      while !connection.outbox.isEmpty {
-        rig.deliver(id, connection, limit: 1)
-        rig.endIteration()
-      }
+    while let (id, connection) = rig.sortedConnections.first(where: { !$0.1.outbox.isEmpty }) {
+      rig.deliver(id, connection, limit: 1)
+      rig.pump()
     }
     #expect(client.replies() == ["+OK", "+PONG", "12"])
   }

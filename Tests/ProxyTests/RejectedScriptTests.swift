@@ -62,7 +62,9 @@ import Testing
   /// The rejection ends while its reply is in transit, so a probe that is sent then succeeds.
   @Test(arguments: ["EVAL error() 1 k", "FCALL f 1 k"], [false, true])
   func aScriptIsSentWithItsProbeWhileRejectionsAreLikely(_ call: String, _ isNewMaster: Bool) {
-    let rig = Rig.serving(isNewMaster ? FakeMaster(port: 6380, runID: "run-b") : master)
+    let rig = Rig.serving(isNewMaster ? FakeMaster(port: 6380, runID: "run-b") : master) {
+      $0.durability = .async
+    }
     let client = rig.connect()
     if isNewMaster { rig.serve(master) }
     master.fault = { line, _ in line.hasPrefix("PING") ? nil : .error(Self.noReplicas) }
@@ -85,7 +87,7 @@ import Testing
     "ERR Error compiling script (new function): user_script:1: unexpected symbol",
   ])
   func aScriptThatDidNotStartLetsAnEarlierWriteWait(_ error: String) {
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     master.fault = { line, _ in .error(line.hasPrefix("SET") ? Self.noReplicas : error) }
     #expect(rig.send(client, "SET k 1", "EVALSHA \(master.digest("unknown")) 1 k") == [])
@@ -97,7 +99,7 @@ import Testing
 
   @Test(arguments: ["EVAL call 1 k", "EVAL error() 1 k"])
   func manyRejectedScriptsCostLinearWork(_ call: String) throws {
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let clients = (0..<300).map { _ in rig.connect() }
     master.fault = { _, _ in .error(Self.noReplicas) }
     for client in clients { rig.push(client, call, "GET k") }

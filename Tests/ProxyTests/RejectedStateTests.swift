@@ -19,6 +19,7 @@ extension [String] {
 
   init() {
     rig = Rig.serving(master) {
+      $0.blockingMax = 0
       $0.dedicatedMax = 1
       $0.waitMilliseconds = 500
     }
@@ -70,7 +71,7 @@ extension [String] {
     reject("WATCH n")
     rig.advance(11_000, step: 1_000)
     #expect(rig.send(client, "MULTI", "INCR n", "EXEC").errorCodes == ["-NOMASTER"])
-    #expect(client.isClosed && master.store.values.isEmpty)
+    #expect(client.isClosed && master.store.appValues.isEmpty)
   }
 
   @Test func rejectedExecEndsItsTransaction() {
@@ -102,7 +103,7 @@ extension [String] {
       rig.send(client, "SET a 1", "GET a", "PING", "SELECT 5", "SET a 2").errorCodes == [
         "-NOMASTER", "-NOMASTER", "+PONG", "+OK", "+OK",
       ])
-    #expect(master.store.values == [5: ["a": "2"]])
+    #expect(master.store.appValues == [5: ["a": "2"]])
   }
 
   @Test(arguments: ["SUBSCRIBE news", "CLIENT TRACKING ON"])
@@ -131,15 +132,16 @@ extension [String] {
     rig.isRefusing = true
     rig.push(client, "MULTI", "SET a 1", "EXEC")
     rig.advance(2_000)
-    #expect(master.store.values == [0: ["a": "1"]])
+    #expect(master.store.appValues == [0: ["a": "1"]])
     #expect(client.replies().errorCodes.last == "-UNCERTAIN")
   }
 
   @Test func retriedWriteThatRanIsUncertainWhenTheRetryIsRefused() {
     master.fault = { [unowned master] line, _ in
       guard line == "SET a 1" else { return nil }
-      return master.store.values.isEmpty ? .dropAfter : .error(FakeConnection.readOnly)
+      return master.store.appValues.isEmpty ? .dropAfter : .error(FakeConnection.readOnly)
     }
+    rig.send(client, "HOLDFAST.DURABILITY ASYNC")
     rig.push(client, "SET a 1")
     rig.advance(2_000)
     #expect(client.replies().errorCodes == ["-UNCERTAIN"])

@@ -208,8 +208,8 @@ import Testing
     #expect(rig.upstream.held.replicatedClients == 0)
   }
 
-  @Test(arguments: [("SET a 1", "+OK"), ("INCR a", "-UNCERTAIN")])
-  func unconfirmedWriteIsRetriedOrUncertainAfterFailover(_ command: String, _ reply: String) {
+  @Test(arguments: [("SET a 1", "+OK"), ("INCR a", ":1")])
+  func unconfirmedWriteIsRetriedAfterFailover(_ command: String, _ reply: String) {
     let master = FakeMaster()
     let rig = rig(master)
     let client = rig.connect()

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import RESP
 import Testing
@@ -46,7 +47,7 @@ import Testing
 
   @Test(arguments: [false, true])
   func aScriptKeepsItsErrorIfTheProbeIsLost(_ isWatching: Bool) {
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     if isWatching { rig.send(client, "WATCH w") }
     master.fault = { line, _ in
@@ -62,7 +63,7 @@ import Testing
   /// A demotion closes connections, and no failover may show an app `READONLY`.
   @Test(arguments: ["EVAL error 0", "FCALL f 0"], [false, true])
   func aDemotedMastersScriptIsUncertainIfTheProbeIsLost(_ call: String, _ isWatching: Bool) {
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     if isWatching { rig.send(client, "WATCH w") }
     master.fault = { line, _ in
@@ -149,7 +150,7 @@ import Testing
   }
 
   @Test func aRejectedExpiryIsNotAppliedToAKeyThatALostWriteCreated() {
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     master.fault = { line, _ in
       if line == "EXPIRE k 9" { return .error(Self.noReplicas) }
@@ -168,6 +169,7 @@ import Testing
   @Test(arguments: ["HSET k f v", "INCR k"])
   func aHeldExpiryIsNotRetriedBeforeAWriteThatWasLostEarlier(_ later: String) {
     let rig = Rig.serving(master) {
+      $0.isExactlyOnce = false
       $0.durability = .replicated(.count(1), timeoutMilliseconds: 9_000)
     }
     let client = rig.connect()

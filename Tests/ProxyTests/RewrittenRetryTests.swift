@@ -27,6 +27,7 @@ import Testing
       $0.access?.rules = [rule]
     }
     client = rig.connect(Peer(pid: 1, uid: 33, gid: 33))
+    master.log = []
   }
 
   private func failFirstWrite(with fault: Fault) {

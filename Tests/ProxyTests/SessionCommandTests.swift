@@ -310,7 +310,7 @@ import Testing
   @Test(arguments: [(2, "confirmed"), (0, "pending")])
   func destroyIsPendingUnlessReplicated(_ replicas: Int, _ state: String) {
     let master = Self.master([.integer(1)], replicas: replicas)
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.ignoreReplicas() }
     let client = rig.connect()
     rig.push(client, "SESSION.DESTROY \(Self.id)")
     rig.advance(500)
@@ -378,7 +378,10 @@ import Testing
       bytes.write(.array([.bulk(Array(word.utf8)), .text("2"), .integer(9)]), .two)
       return bytes
     }
-    let rig = Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }
+    let rig = Rig.serving(master) {
+      $0.ignoreReplicas()
+      $0.durability = .replicated(.all, timeoutMilliseconds: 300)
+    }
     let client = rig.connect()
     rig.push(client, command)
     rig.advance(100)
@@ -391,14 +394,14 @@ import Testing
 
   @Test func pendingRevocationIsRetriedUntilReplicated() {
     let master = Self.master([.integer(1)], replicas: 0)
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.ignoreReplicas() }
     let client = rig.connect()
     rig.push(client, "SESSION.DESTROY \(Self.id)")
     rig.advance(3_000)
     #expect(client.replies() == ["[:1 pending]"])
     #expect(rig.denied.count == 1)
     #expect(rig.worker.hasOwnWork, "the next tick must not be far away")
-    master.replicaCount = 1
+    master.replicaCount = 2
     master.isHoldingWaits = false
     rig.advance(10_000)
     #expect(rig.denied.isEmpty && !rig.worker.hasOwnWork)
@@ -411,7 +414,10 @@ import Testing
   /// A replica that is away must not cost Redis a command for each of them, again and again.
   @Test func pendingRevocationsShareOneReplicationCheck() throws {
     let master = Self.master([.integer(1)], replicas: 0)
-    let rig = Rig.serving(master) { $0.pendingRevocationsMax = 60 }
+    let rig = Rig.serving(master) {
+      $0.ignoreReplicas()
+      $0.pendingRevocationsMax = 60
+    }
     let client = rig.connect()
     for number in 0..<80 {
       rig.push(client, "SESSION.DESTROY \(String(repeating: "a", count: 62))\(10 + number)")
@@ -422,7 +428,7 @@ import Testing
     master.log = []
     rig.advance(20_000)
     #expect(master.log.count { $0.hasPrefix("EVALSHA") } <= 4)
-    master.replicaCount = 1
+    master.replicaCount = 2
     master.isHoldingWaits = false
     rig.advance(15_000)
     #expect(rig.denied.isEmpty && !rig.worker.hasOwnWork)

@@ -20,7 +20,7 @@ import Testing
   @Test(arguments: [2, 3])
   func resubscribesOnNewMaster(_ version: Int) {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
-    let rig = Rig.serving(old)
+    let rig = Rig.serving(old) { $0.closesSubscribers = false }
     let client = subscribed(rig, version)
     rig.cut(old)
     rig.serve(new)
@@ -41,7 +41,7 @@ import Testing
   @Test(arguments: [2, 3])
   func resubscribesAfterReconnectToSameMaster(_ version: Int) {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.closesSubscribers = false }
     let client = subscribed(rig, version)
     for _ in 0..<3 {
       rig.cut(master)
@@ -92,7 +92,7 @@ import Testing
   @Test(arguments: [2, 3])
   func resubscribesWhileRedisIsLoading(_ version: Int) {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.closesSubscribers = false }
     let client = subscribed(rig, version)
     let late = subscribed(rig, version, "PING")
     master.fault = { line, _ in
@@ -111,7 +111,7 @@ import Testing
   @Test(arguments: [2, 3])
   func busyErrorIsDeliveredOnce(_ version: Int) {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.closesSubscribers = false }
     let client = subscribed(rig, version)
     master.isBusy = true
     #expect(rig.send(client, "SUBSCRIBE z") == ["-BUSY Redis is busy running a script."])
@@ -126,7 +126,7 @@ import Testing
 
   @Test func retriesIdempotentCommandsOfSubscriber() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
-    let rig = Rig.serving(old)
+    let rig = Rig.serving(old) { ($0.durability, $0.closesSubscribers) = (.async, false) }
     let client = subscribed(rig, 3)
     rig.push(client, "SET a 1", "GET a", "GET b")
     rig.endIteration()
@@ -140,7 +140,7 @@ import Testing
   /// Redis would work for it for ever.
   @Test func stopsRetryingCommandThatBreaksEveryConnection() {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.closesSubscribers = false }
     let client = subscribed(rig, 3)
     var count = 0
     master.fault = { line, _ in
@@ -231,7 +231,10 @@ import Testing
 
   @Test func resubscribesMoreClientsThanSpareConnections() {
     let master = FakeMaster()
-    let rig = Rig.serving(master) { $0.dedicatedMax = 8 }
+    let rig = Rig.serving(master) {
+      $0.closesSubscribers = false
+      $0.dedicatedMax = 8
+    }
     let clients = (0..<8).map { _ in subscribed(rig, 2) }
     for client in clients { _ = client.replies() }
     rig.cut(master)
@@ -264,7 +267,7 @@ import Testing
 
   @Test func resubscribesWithKeysCommandInFlight() {
     let (old, new) = (FakeMaster(), FakeMaster(port: 6380, runID: "run-b"))
-    let rig = Rig.serving(old)
+    let rig = Rig.serving(old) { $0.closesSubscribers = false }
     let client = subscribed(rig, 3)
     rig.push(client, "KEYS *")
     rig.endIteration()
@@ -281,6 +284,7 @@ import Testing
   @Test func resubscribesWithoutSpareConnections() {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
+      $0.closesSubscribers = false
       $0.sparesMax = 0
       $0.dedicatedMax = 64
     }

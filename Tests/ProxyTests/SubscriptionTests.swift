@@ -116,6 +116,8 @@ import Testing
   func lateMessageDoesNotAffectNextClient(_ end: String) {
     let master = FakeMaster()
     let rig = Rig.serving(master)
+    rig.send(rig.connect(), "MULTI", "SET warm 1", "EXEC")
+    let ready = rig.worker.statistics.linksReady
     let client = rig.connect()
     rig.send(client, "SUBSCRIBE x")
     master.publish("x", "late")
@@ -125,7 +127,7 @@ import Testing
     #expect(!rig.reports.contains { if case .notMaster = $0 { true } else { false } })
     let next = rig.connect()
     #expect(rig.send(next, "MULTI", "GET a", "EXEC") == ["+OK", "+QUEUED", "[nil]"])
-    #expect(rig.worker.statistics.linksReady == 2)
+    #expect(rig.worker.statistics.linksReady == ready)
   }
 
   /// Once such a command ended the daemon, and with it every client of the host.

@@ -46,7 +46,10 @@ import Testing
   ])
   func retriesOnlyIdempotentTransactions(_ example: Case) {
     let master = FakeMaster()
-    let rig = Rig.serving(master) { $0.replay = example.replay }
+    let rig = Rig.serving(master) {
+      $0.durability = .async
+      $0.replay = example.replay
+    }
     let client = rig.connect()
     var isFirst = true
     master.fault = { line, _ in
@@ -96,7 +99,7 @@ import Testing
 
   @Test func watchedTransactionIsNotRetried() {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     rig.send(client, "WATCH a")
     master.fault = { line, _ in line == "EXEC" ? .dropAfter : nil }
@@ -154,7 +157,7 @@ import Testing
 
   @Test func transactionRetriesAreBounded() {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     master.fault = { line, _ in line == "EXEC" ? .dropAfter : nil }
     for _ in 1...2 {

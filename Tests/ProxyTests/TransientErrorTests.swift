@@ -37,7 +37,7 @@ import Testing
   ])
   func isTriedAgainUntilItWorks(_ error: String) {
     let master = FakeMaster()
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { $0.durability = .async }
     let client = rig.connect()
     var count = 0
     master.fault = { line, _ in
@@ -74,7 +74,10 @@ import Testing
   @Test func aCommandInFlightAtItsPipelinesDeadlineDoesNotWaitAgain() throws {
     let error = "NOREPLICAS Not enough good replicas to write."
     let master = FakeMaster()
-    let rig = Rig.serving(master) { $0.waitMilliseconds = 5_000 }
+    let rig = Rig.serving(master) {
+      $0.durability = .async
+      $0.waitMilliseconds = 5_000
+    }
     let client = rig.connect()
     master.fault = { line, _ in line.hasPrefix("SET") ? .error(error) : nil }
     rig.push(client, "SET a 1", "SET b 1")

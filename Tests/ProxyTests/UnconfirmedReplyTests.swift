@@ -15,7 +15,7 @@ import Testing
     let master = FakeMaster()
     (master.replicaCount, master.isHoldingWaits) = (0, true)
     master.fault = { line, _ in
-      line.split(separator: " ").first == name ? .bytes(Array(reply.utf8), isLast: false) : nil
+      line.split(separator: " ").first == name ? .result(Array(reply.utf8)) : nil
     }
     return master
   }
@@ -23,10 +23,12 @@ import Testing
   /// Sends the commands, lets `event` happen while the last reply is held, and returns that reply.
   private static func lastReply(
     to commands: [String], _ reply: String = job, durability: Durability = replicated,
-    _ event: (Rig) -> Void = { _ in }
+    isExactlyOnce: Bool = true, _ event: (Rig) -> Void = { _ in }
   ) -> String {
     let master = master(answering: commands.last?.split(separator: " ").first, with: reply)
-    let rig = Rig.serving(master) { $0.durability = durability }
+    let rig = Rig.serving(master) {
+      ($0.durability, $0.isExactlyOnce) = (durability, isExactlyOnce)
+    }
     let client = rig.connect()
     for command in commands.dropLast() { rig.send(client, command) }
     rig.push(client, commands.last ?? "")
@@ -67,19 +69,24 @@ import Testing
     (["SET k v", "GET k"], false), (["SET k v"], false),
   ])
   func aTransactionIsDeliveredIfItCanRemoveWhatItReturns(queued: [String], isDelivered: Bool) {
-    let reply = Self.lastReply(to: ["MULTI"] + queued + ["EXEC"], "*1\r\n" + Self.job)
+    let reply = Self.lastReply(
+      to: ["MULTI"] + queued + ["EXEC"], "*1\r\n" + Self.job, isExactlyOnce: false)
     #expect(reply == (isDelivered ? "[job]" : "-UNREPLICATED"))
   }
 
   /// The new master may have the pop, so the job would be lost.
   @Test(arguments: pops) func aPopIsDeliveredWhenTheMasterIsReplaced(command: String) {
     #expect(
-      Self.lastReply(to: [command]) { $0.serve(FakeMaster(port: 6380, runID: "run-b")) } == "job")
+      Self.lastReply(to: [command], isExactlyOnce: false) {
+        $0.serve(FakeMaster(port: 6380, runID: "run-b"))
+      } == "job")
   }
 
   @Test(arguments: [(["BLPOP q 0"], "[job]"), (["BLPOP q 0", "SET k v"], "-UNCERTAIN")])
   func aTransactionOutlivesItsMasterOnlyIfItJustPops(queued: [String], expected: String) {
-    let reply = Self.lastReply(to: ["MULTI"] + queued + ["EXEC"], "*1\r\n" + Self.job) {
+    let reply = Self.lastReply(
+      to: ["MULTI"] + queued + ["EXEC"], "*1\r\n" + Self.job, isExactlyOnce: false
+    ) {
       $0.serve(FakeMaster(port: 6380, runID: "run-b"))
     }
     #expect(reply == expected)
@@ -88,7 +95,9 @@ import Testing
   /// The script may have written something, and the new master may lack it.
   @Test(arguments: results) func aWriteIsNotAcknowledgedWhileTheMasterIsLost(command: String) {
     #expect(
-      Self.lastReply(to: [command]) { $0.serve(FakeMaster(port: 6380, runID: "run-b")) }
+      Self.lastReply(to: [command], isExactlyOnce: false) {
+        $0.serve(FakeMaster(port: 6380, runID: "run-b"))
+      }
         == "-UNCERTAIN")
     #expect(
       Self.lastReply(to: [command]) { $0.announce(.waiting(reason: "down")) } == "-UNREPLICATED")
@@ -97,7 +106,10 @@ import Testing
   @Test(arguments: [("LPOP q", "job"), ("EVAL script 0", "-UNCERTAIN")])
   func aFenceThatLastsTooLongDoesNotLoseAJob(command: String, expected: String) {
     let master = Self.master(answering: command.split(separator: " ").first, with: Self.job)
-    let rig = Rig.serving(master) { $0.waitMilliseconds = 1000 }
+    let rig = Rig.serving(master) {
+      $0.ignoreReplicas()
+      $0.waitMilliseconds = 1000
+    }
     let client = rig.connect()
     master.isHoldingReplies = true
     rig.send(client, command)

@@ -13,7 +13,7 @@ import Testing
   private let client: FakeClient
 
   init() {
-    rig = Rig.serving(master)
+    rig = Rig.serving(master) { $0.ignoreReplicas() }
     client = rig.connect()
   }
 

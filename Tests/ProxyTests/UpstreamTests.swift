@@ -18,9 +18,10 @@ import Testing
     rig = Rig(routing: Routing(count: 2) { UpstreamID(Int($0?.uid ?? 0)) })
     rig.serve(first)
     rig.masters[second.port] = second
-    let view = MasterView(
+    var view = MasterView(
       generation: 1, address: NodeAddress(host: "127.0.0.1", port: second.port),
-      runID: second.runID, state: .serving(isProvisional: false), fence: nil, replicaCount: 2)
+      runID: second.runID, state: .serving(isProvisional: false))
+    view.setHealthyReplicas(FakeMaster.replicas(count: 2), isCluster: false)
     rig.worker.masterChanged(view, at: UpstreamID(1), nowMilliseconds: rig.now)
     rig.pump()
     affected = rig.connect()

@@ -28,6 +28,8 @@ import Testing
       acknowledging = Set(priorities.keys)
       rig = Rig.serving(redis.server) {
         ($0.hostLoss, $0.waitMilliseconds) = (HostLossTiming(limitMilliseconds: 600), 3000)
+        // The round that confirms a replicated write renews the lease anyway.
+        $0.durability = .async
         change(&$0)
       }
       client = rig.connect()
@@ -373,7 +375,7 @@ import Testing
     let shard = Shard { $0.durability = .replicated(.count(1), timeoutMilliseconds: 100) }
     (shard.acknowledging, shard.hasMajority) = ([], hasMajority)
     shard.redis.server.fault = { line, _ in
-      line.hasPrefix("EVAL") ? .bytes(Array("$3\r\njob\r\n".utf8), isLast: false) : nil
+      line.hasPrefix("EVAL") ? .result(Array("$3\r\njob\r\n".utf8)) : nil
     }
     #expect(shard.send("EVAL x 1 queue", for: 3100) == [hasMajority ? "job" : "-UNREPLICATED"])
   }

@@ -15,7 +15,7 @@ import Testing
   init() {
     rig = Rig.serving(master) {
       $0.waitMilliseconds = 0
-      $0.sparesMax = 0
+      ($0.sparesMax, $0.closesSubscribers) = (0, false)
     }
     client = rig.connect()
   }
@@ -79,7 +79,10 @@ import Testing
     switch fault {
     case "no master": rig.announce(.waiting(reason: "no answer"))
     case "fence": rig.fence()
-    default: master.role = "slave"
+    default:
+      // A stamped write would wait for a new connection, which is no wait for a master.
+      rig.send(client, "HOLDFAST.DURABILITY ASYNC")
+      master.role = "slave"
     }
     rig.send(client, "INCR a")
     rig.advance(20)

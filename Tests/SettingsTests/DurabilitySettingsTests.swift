@@ -14,15 +14,16 @@ struct DurabilitySettingsTests {
     let proxy = settings.gateway.proxy
     #expect(settings.durability.writeRule == .inSync(minReplicas: nil))
     #expect(settings.durability.exactlyOnce && proxy.replay == .strict && proxy.closesSubscribers)
-    #expect(settings.usesFastFailover && settings.repointsReplicas)
-    #expect(proxy.sessionLeaseMilliseconds > 0 && settings.hostLossMilliseconds == 0)
+    #expect(settings.failover.usesFastFailover && settings.failover.repointsReplicas)
+    #expect(proxy.sessionLeaseMilliseconds > 0 && settings.failover.hostLossMilliseconds == 0)
     #expect(settings.warnings.isEmpty)
   }
 
   @Test func aFixedAddressGetsOnlyTheDefaultsThatApply() throws {
     let settings = try load("", flags: address)
     #expect(settings.durability.replicas == .connected && !settings.durability.exactlyOnce)
-    #expect(!settings.usesFastFailover && settings.gateway.proxy.sessionLeaseMilliseconds == 0)
+    #expect(
+      !settings.failover.usesFastFailover && settings.gateway.proxy.sessionLeaseMilliseconds == 0)
     #expect(try load("durability: {replicas: 2}", flags: address).durability.replicas == .count(2))
   }
 

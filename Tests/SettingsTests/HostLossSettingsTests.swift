@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Testing
 
 @testable import Settings
@@ -23,7 +24,7 @@ import Testing
     let text = "\(target)\nfailover: {fastFailover: \(isFast), hostLossMilliseconds: \(limit)}\n"
     guard let problem else {
       let settings = try load(text)
-      return #expect(settings.hostLossMilliseconds == Int64(limit.filter(\.isNumber)))
+      return #expect(settings.failover.hostLossMilliseconds == Int64(limit.filter(\.isNumber)))
     }
     let found = try problems(text)
     #expect(found.count == 1 && found[0].contains(problem))

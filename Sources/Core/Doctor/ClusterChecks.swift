@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// What is known about a cluster, in addition to its nodes.
 package struct ClusterFacts: Sendable, Equatable {
@@ -205,7 +206,7 @@ extension Doctor {
         "with cluster-node-timeout \(timeout.milliseconds), a failover can take "
           + "\(timeout.waitMillisecondsMin) ms, but requests wait only \(facts.waitMilliseconds) ms",
         "Requests will fail with NOMASTER"
-          + (facts.usesFastFailover ? " if a master freezes or its host fails" : "")
+          + (facts.failover.usesFastFailover ? " if a master freezes or its host fails" : "")
           + ". Lower cluster-node-timeout on every node (\(ServerTimeout.recommendedMilliseconds) "
           + "suits most networks), or raise failover.waitMilliseconds.")
     ]

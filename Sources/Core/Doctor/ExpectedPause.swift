@@ -44,7 +44,7 @@ package struct ExpectedPause: Equatable {
       pausesReplicas ? Self.pausedReconfigurationMilliseconds : Self.reconfigurationMilliseconds
     let extra = !isCluster && waitsForSentinel ? wait : 0
     crash = Self.fastFailoverMilliseconds + extra
-    let detected = facts.hostLossMilliseconds + Self.afterHostLossMilliseconds + extra
+    let detected = facts.failover.hostLossMilliseconds + Self.afterHostLossMilliseconds + extra
     lostHost = works(.hostLoss) ? min(detected, silent ?? detected) : silent
   }
 

@@ -218,27 +218,19 @@ package struct DeploymentFacts: Sendable, Equatable {
   /// The master and its replicas.
   package var nodes: [Server] = []
   /// How long requests wait for a master, in milliseconds.
-  package var waitMilliseconds: Int64 = 15_000
+  package var waitMilliseconds = FailoverPolicy.defaultWaitMilliseconds
   /// Whether a sentinel has a list of the master's replicas now; right after a failover none has.
   package var areReplicasKnown = true
-  /// Whether `failover.fastFailover` is on: a master that is certainly dead is replaced early.
-  package var usesFastFailover = false
-  /// Whether `failover.repointReplicas` is on.
-  package var repointsReplicas = false
-  /// `failover.safeRestarts`.
-  package var hasSafeRestarts = false
-  /// Whether `failover.avoidSlowNodes` is on.
-  package var avoidsSlowNodes = false
-  /// `failover.hostLossMilliseconds`.
-  package var hostLossMilliseconds: Int64 = 0
+  /// What the daemon does about failovers.
+  package var failover = FailoverPolicy()
   /// How many dedicated connections this host may open to one master.
   package var dedicatedMax = 0
   /// Whether writes are acknowledged only once replicas have them.
   package var isDurabilityReplicated: Bool { writeRule != .count(0) }
   /// `durability.exactlyOnce`.
-  package var isExactlyOnce = false
+  package var isExactlyOnce = DurabilityPolicy().exactlyOnce
   /// Which replicas must confirm a write.
-  package var writeRule = Redundancy.WriteRule.count(0)
+  package var writeRule = DurabilityPolicy().writeRule
   /// Whether connections to Redis, and to sentinels, are encrypted.
   package var isRedisEncrypted = false
   /// Whether connections to Redis authenticate.
@@ -253,7 +245,7 @@ package struct DeploymentFacts: Sendable, Equatable {
   /// The daemon's own troubles.
   package var troubles: [Trouble] = []
 
-  /// A deployment of which nothing is known yet.
+  /// A deployment of which nothing is known yet, and a daemon with the default settings.
   package init() {}
 
   /// Whole days until a moment, both in seconds since 1970; below 0 where it is past.

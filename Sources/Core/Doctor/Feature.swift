@@ -13,9 +13,9 @@ package enum DeploymentKind: Sendable {
 package enum Feature: Sendable, CaseIterable {
   case fastFailover, repointing, hostLoss, slowNodes, durability, exactlyOnce
 
-  /// Whether the daemon has it without any setting. The other two replace a master that is alive,
-  /// which can cost clients that bypass Holdfast their writes.
-  package var isDefault: Bool { self != .hostLoss && self != .slowNodes }
+  /// Whether the daemon has it without any setting. Host loss detection and slow node avoidance
+  /// replace a master that is alive, which can cost clients that bypass Holdfast their writes.
+  package var isDefault: Bool { DeploymentFacts().features.contains(self) }
 
   /// The features that the recommended setup has for this kind of deployment.
   package static func recommended(for kind: DeploymentKind) -> [Feature] {
@@ -144,10 +144,10 @@ extension DeploymentFacts {
   package var features: [Feature] {
     Feature.allCases.filter { feature in
       switch feature {
-      case .fastFailover: usesFastFailover
-      case .repointing: repointsReplicas
-      case .hostLoss: usesFastFailover && hostLossMilliseconds > 0
-      case .slowNodes: avoidsSlowNodes
+      case .fastFailover: failover.usesFastFailover
+      case .repointing: failover.repointsReplicas
+      case .hostLoss: failover.usesFastFailover && failover.hostLoss != nil
+      case .slowNodes: failover.avoidsSlowNodes
       case .durability: isDurabilityReplicated
       case .exactlyOnce: isDurabilityReplicated && isExactlyOnce
       }

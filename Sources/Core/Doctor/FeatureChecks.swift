@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 // Whether the recommended features are on, and whether the servers let them work.
 extension Doctor {
@@ -83,7 +84,8 @@ extension Doctor {
 
   private static let fastFailoverOff: Check = { facts in
     // A timeout that outlasts the wait has its own finding, and must be fixed first.
-    guard !facts.usesFastFailover, let timeout = facts.serverTimeout, !facts.doesTimeoutOutlastWait
+    guard !facts.failover.usesFastFailover, let timeout = facts.serverTimeout,
+      !facts.doesTimeoutOutlastWait
     else { return [] }
     let raise = facts.timeoutTooShortForFastFailover.map { _ in " \(setDownAfter(facts))." }
     return [
@@ -98,7 +100,7 @@ extension Doctor {
 
   private static let repointingOff: Check = { facts in
     // With one replica, no other is left to repoint after the promotion.
-    guard facts.kind == .sentinel, !facts.repointsReplicas,
+    guard facts.kind == .sentinel, !facts.failover.repointsReplicas,
       let value = facts.master?.number("min-replicas-to-write"), value > 0,
       facts.replicas.count > value
     else { return [] }
@@ -113,7 +115,8 @@ extension Doctor {
 
   private static let hostLossOff: Check = { facts in
     // A client that bypasses Holdfast would lose writes to the failovers after short outages.
-    guard facts.usesFastFailover, !facts.features.contains(.hostLoss), facts.isHoldfastOnlyClient,
+    guard facts.failover.usesFastFailover, !facts.features.contains(.hostLoss),
+      facts.isHoldfastOnlyClient,
       let timeout = facts.serverTimeout
     else { return [] }
     return [

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// Whether a master makes its replicas wait before a full resync. Holding a restarted master is a
 /// race against that resync, which the daemons cannot win without the delay.
@@ -31,13 +32,13 @@ extension DeploymentFacts {
 
   /// The nodes whose restart only a hold can make safe.
   package var exposedNodes: [Server] {
-    guard kind != .single, !hasSafeRestarts, nodes.count > 1 else { return [] }
+    guard kind != .single, !failover.hasSafeRestarts, nodes.count > 1 else { return [] }
     return reachableNodes.filter { $0.isGuarded != true && !$0.info.isEmpty }
   }
 
   /// What a hold of this node lacks, as steps to take; empty if it would work.
   func holdFixes(for node: Server) -> [String] {
-    guard usesFastFailover else { return ["set failover.fastFailover: true"] }
+    guard failover.usesFastFailover else { return ["set failover.fastFailover: true"] }
     let denied = node.deniedPermissions.filter { Permission.hold(in: kind).contains($0.permission) }
     var changes = ResyncDelay.changes(to: node.settings)
     // Redis 6.2 is the only version without the delay by default.

@@ -131,7 +131,7 @@ extension Doctor {
   }
 
   private static let fastFailoverMargin: Check = { facts in
-    guard facts.usesFastFailover, let value = facts.timeoutTooShortForFastFailover else {
+    guard facts.failover.usesFastFailover, let value = facts.timeoutTooShortForFastFailover else {
       return []
     }
     return [

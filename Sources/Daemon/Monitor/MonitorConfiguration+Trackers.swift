@@ -10,11 +10,7 @@ extension MonitorConfiguration {
     settings.pollMilliseconds = intervals.pollMilliseconds
     settings.urgentProbeMilliseconds = Backoff.jittered(timings.urgentPollMilliseconds)
     settings.impossibleAfterMilliseconds = timings.impossibleAfterMilliseconds
-    settings.earlyCutOver = earlyCutOver
-    settings.usesFastFailover = usesFastFailover
-    settings.hostLoss = hostLoss
-    settings.repointsReplicas = repointsReplicas
-    settings.whenImpossible = whenImpossible
+    settings.policy = policy
     settings.fastFailoverDelayMilliseconds = Int64.random(in: 0...30)
     settings.provisionalMilliseconds = timings.provisionalMilliseconds
     settings.waitMilliseconds = timings.waitMilliseconds

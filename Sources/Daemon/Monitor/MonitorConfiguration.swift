@@ -54,11 +54,11 @@ package struct MonitorConfiguration: Sendable {
     /// The wait after credentials were refused.
     package var refusedBackoffMilliseconds: Int64 = 5000
     /// How long failover must be impossible before requests fail immediately.
-    package var impossibleAfterMilliseconds: Int64 = 1500
+    package var impossibleAfterMilliseconds = TrackerConfiguration.usualImpossibleAfterMilliseconds
     /// How long a promoted replica accepts writes without a majority's confirmation.
     package var provisionalMilliseconds = TrackerConfiguration.usualProvisionalMilliseconds
     /// How long writes stay fenced for a failover whose leader is unreachable.
-    package var waitMilliseconds: Int64 = 15_000
+    package var waitMilliseconds = FailoverPolicy.defaultWaitMilliseconds
 
     /// The defaults.
     package init() {}
@@ -82,16 +82,8 @@ package struct MonitorConfiguration: Sendable {
   package var connectionName = "holdfast"
   /// Timeouts and intervals.
   package var timings: Timings
-  /// Whether a promoted replica is used before a sentinel reports it.
-  package var earlyCutOver: EarlyCutOver
-  /// Whether to trigger a failover when the master is provably dead.
-  package var usesFastFailover: Bool
-  /// What happens to requests while failover is impossible.
-  package var whenImpossible: WhenImpossible
-  /// Nil unless a master whose host is silent is replaced.
-  package var hostLoss: HostLossTiming?
-  /// Whether writes stop waiting for a slow replica, and a slow master is replaced.
-  package var avoidsSlowNodes = false
+  /// What the monitor does about failovers.
+  package var policy: FailoverPolicy
   /// Called on the monitor's loop when a node becomes slow or recovers. Must not block.
   package var onSlowNode: @Sendable (NodeAddress, _ isSlow: Bool) -> Void = { _, _ in }
   /// Called when this host has restricted a sentinel to voting, or restored it. Must not block.
@@ -99,11 +91,7 @@ package struct MonitorConfiguration: Sendable {
   /// How many commands apps have sent. An idle host pings the masters less often.
   package var commandCount: @Sendable () -> UInt64 = { 0 }
   /// Whether writes wait until the sentinels have confirmed a promotion.
-  package var areWritesReplicated: @Sendable () -> Bool = { false }
-  /// Whether to repoint the other replicas in a failover that this monitor requested.
-  package var repointsReplicas = false
-  /// Whether a cluster's masters are spread over its hosts without an operator.
-  package var spreadsMasters = false
+  package var areWritesReplicated: @Sendable () -> Bool = { DurabilityPolicy().mode == .replicated }
   /// Called on the monitor's loop when an automatic switchover starts or cannot. Must not block.
   package var onMasterMove: @Sendable (MasterPlacement.Move, _ failure: String?) -> Void = { _, _ in
   }
@@ -121,9 +109,7 @@ package struct MonitorConfiguration: Sendable {
     redisTLS: TLS? = nil,
     names: NameResolver = NameResolver(),
     timings: Timings = Timings(),
-    earlyCutOver: EarlyCutOver = .always,
-    usesFastFailover: Bool = false,
-    whenImpossible: WhenImpossible = .fail
+    policy: FailoverPolicy
   ) {
     self.mode = mode
     self.sentinelCredentials = sentinelCredentials
@@ -132,8 +118,6 @@ package struct MonitorConfiguration: Sendable {
     self.redisTLS = redisTLS
     self.names = names
     self.timings = timings
-    self.earlyCutOver = earlyCutOver
-    self.usesFastFailover = usesFastFailover
-    self.whenImpossible = whenImpossible
+    self.policy = policy
   }
 }

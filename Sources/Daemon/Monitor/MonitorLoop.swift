@@ -101,7 +101,7 @@ struct MonitorLoop: ControlLoop {
     let now = TopologyMonitor.nowMilliseconds
     switch item {
     case .note(let note): onNote(note)
-    case .event(.failoverAccepted) where !configuration.repointsReplicas: break
+    case .event(.failoverAccepted) where !configuration.policy.repointsReplicas: break
     case .cluster, .clusterNote, .switchoverRequested: break
     case .event(let event):
       if case .sentinelPolled(let poll) = event, sentinels[poll.address] != nil {

@@ -22,7 +22,7 @@ struct NodeWorker: Sendable {
       handshake: NodeIdentity.handshake,
       onLost: { [inbox, address] in inbox.post(.nodeClosed(address)) })
     var restart = RestartCheck(runID: knownRunID)
-    let mayFailOver = configuration.usesFastFailover
+    let mayFailOver = configuration.policy.usesFastFailover
     for await _ in requests {
       do throws(ConnectionError) {
         let replies = try await connection.ask(

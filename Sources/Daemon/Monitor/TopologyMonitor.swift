@@ -99,7 +99,7 @@ package final class TopologyMonitor: Sendable {
           notifiedAt = now
           sampler.watch(loop.views, &tasks)
           turnContinuation.yield()
-          if configuration.avoidsSlowNodes || configuration.spreadsMasters {
+          if configuration.policy.avoidsSlowNodes || configuration.policy.spreadsMasters {
             let current = status
             placements.continuation.yield(current)
             restrictions.continuation.yield(current)

@@ -16,7 +16,7 @@ struct ReplicaShortage: Equatable {
   /// - Parameter last: A shortage that continues for each shard whose replicas cannot be counted
   ///   now, as while it has no master.
   init?(
-    _ status: TrackerStatus, _ durability: Settings.Durability, after last: ReplicaShortage? = nil
+    _ status: TrackerStatus, _ durability: DurabilityPolicy, after last: ReplicaShortage? = nil
   ) {
     guard durability.isInSync else { return nil }
     for (index, view) in status.cluster?.owners.map({ ($0.index, $0.view) }) ?? [(0, status.view)] {

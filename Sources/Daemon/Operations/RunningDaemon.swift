@@ -57,7 +57,7 @@ package struct RunningDaemon: Sendable {
       shortage?.trouble, WriteLeaseLapse(status, live.current)?.trouble,
       status.cluster?.halfOpenTrouble,
       status.cluster?.foreignSeedTrouble,
-      status.slowNodeTrouble(isAvoided: live.current.avoidsSlowNodes),
+      status.slowNodeTrouble(isAvoided: live.current.failover.avoidsSlowNodes),
     ]
     let recorded = troubles.all + derived.compactMap { $0 } + poolTroubles
     guard gateway.isPasswordRejected, !recorded.contains(where: { $0.part == part }) else {

@@ -88,13 +88,12 @@ extension Snapshot {
     } else {
       facts.masterName = settings.sentinel.master
     }
-    facts.usesFastFailover = settings.usesFastFailover
-    facts.hasSafeRestarts = settings.hasSafeRestarts
+    facts.failover = settings.failover
     return facts
   }
 }
 
-extension Settings.Durability {
+extension DurabilityPolicy {
   /// Omits the settings that have no effect in this mode.
   var summary: String {
     guard mode == .replicated else { return mode.rawValue }

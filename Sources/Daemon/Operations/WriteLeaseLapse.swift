@@ -19,7 +19,7 @@ struct WriteLeaseLapse: Equatable {
     guard !masters.isEmpty else { return nil }
     let voters = status.cluster == nil ? "sentinels" : "masters"
     let hasSessionLease: Bool = settings.gateway.proxy.sessionLeaseMilliseconds > 0
-    holdsWrites = settings.hostLossMilliseconds > 0 || !hasSessionLease
+    holdsWrites = settings.failover.hostLossMilliseconds > 0 || !hasSessionLease
     let sessions: String =
       hasSessionLease ? "; session commands wait after failover.sessionLeaseMilliseconds" : ""
     reason =

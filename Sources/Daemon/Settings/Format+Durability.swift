@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Proxy
+import Failover
 
 extension Format where Value == ReplicaChoice {
   static func replicas(_ range: ClosedRange<Int>) -> Format {

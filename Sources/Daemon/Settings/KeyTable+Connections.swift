@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Gateway
 import Proxy
 import Monitor
@@ -265,7 +266,7 @@ extension KeyTable {
   /// The sentinel monitor reads these only at startup.
   static let promotions: [Field<Settings>] = [
     Field(
-      "earlyCutOver", \.earlyCutOver, .choice,
+      "earlyCutOver", \.failover.earlyCutOver, .choice,
       "Use a promoted replica before Sentinel announces it. `crash`: only after a quorum marked "
         + "the master as down.",
       details:
@@ -274,7 +275,7 @@ extension KeyTable {
         + "them.",
       isAdvanced: true),
     Field(
-      "fastFailover", \.usesFastFailover, .flag,
+      "fastFailover", \.failover.usesFastFailover, .flag,
       "Send `SENTINEL FAILOVER` as soon as the master refuses connections and the sentinels have "
         + "lost it too. On a cluster, send `CLUSTER FAILOVER FORCE` to the best replica. Also "
         + "replace a master that restarts with older data or cannot save to disk.",
@@ -283,7 +284,7 @@ extension KeyTable {
         + "needs `+sentinel|failover`. See guides/failover.md in the manual."
     ),
     Field(
-      "hostLossMilliseconds", \.hostLossMilliseconds, .milliseconds(0...60_000),
+      "hostLossMilliseconds", \.failover.hostLossMilliseconds, .milliseconds(0...60_000),
       "Start a fast failover when the master's host has been silent for this long, and hold replies "
         + "to writes while this host may be cut off together with the master. 0 turns both off.",
       details:
@@ -302,7 +303,7 @@ extension KeyTable {
         + "guides/failover.md in the manual."
     ),
     Field(
-      "avoidSlowNodes", \.avoidsSlowNodes, .flag,
+      "avoidSlowNodes", \.failover.avoidsSlowNodes, .flag,
       "Stop waiting for a slow replica while a healthy one has the write, and switch over from a "
         + "slow master.",
       details:
@@ -310,7 +311,7 @@ extension KeyTable {
         + "guides/failover.md in the manual."
     ),
     Field(
-      "repointReplicas", \.repointsReplicas, .flag,
+      "repointReplicas", \.failover.repointsReplicas, .flag,
       "After a promotion, send `REPLICAOF` to the other replicas before Sentinel does.",
       details:
         "This removes about a second in which `min-replicas-to-write` rejects writes. It needs an "
@@ -318,7 +319,7 @@ extension KeyTable {
         + "guides/failover.md in the manual."
     ),
     Field(
-      "safeRestarts", \.hasSafeRestarts, .flag,
+      "safeRestarts", \.failover.hasSafeRestarts, .flag,
       "Whether every Redis host has the guard, or delays restarts until after a failover. Holdfast "
         + "then no longer reports unguarded nodes.",
       details:
@@ -326,7 +327,7 @@ extension KeyTable {
         + "guides/redis-setup.md in the manual."
     ),
     Field(
-      "spreadMasters", \.spreadsMasters, .flag,
+      "spreadMasters", \.failover.spreadsMasters, .flag,
       "On a cluster, switch shards over until the masters are spread evenly over the hosts, as "
         + "after a reboot.",
       details:
@@ -334,7 +335,7 @@ extension KeyTable {
         + "guides/switchover.md in the manual."
     ),
     Field(
-      "whenImpossible", \.whenImpossible, .choice,
+      "whenImpossible", \.failover.whenImpossible, .choice,
       "When no failover is possible: fail immediately with `NOMASTER` and the reason, or wait as "
         + "usual.",
       details:
@@ -351,7 +352,7 @@ extension KeyTable {
       isAdvanced: true),
   ]
 
-  static let durability: [Field<Settings.Durability>] = [
+  static let durability: [Field<DurabilityPolicy>] = [
     Field(
       "mode", \.mode, .choice,
       "Acknowledge a write once the master has it (`async`), or once replicas have it too "

@@ -27,24 +27,10 @@ package struct Settings: Sendable {
   package var gateway = GatewayConfiguration()
   /// How sentinels and nodes are watched.
   package var timings = MonitorConfiguration.Timings()
-  /// Which promotions are followed before a sentinel announces them.
-  package var earlyCutOver = EarlyCutOver.always
-  /// `failover.fastFailover`: whether to trigger a failover when the master is provably dead.
-  package var usesFastFailover = true
-  /// `failover.hostLossMilliseconds`: how long the master's host may be silent; 0 for no limit.
-  package var hostLossMilliseconds: Int64 = 0
-  /// `failover.avoidSlowNodes`: whether to leave a slow replica out, and replace a slow master.
-  package var avoidsSlowNodes = false
-  /// `failover.repointReplicas`: whether to repoint the replicas before Sentinel does.
-  package var repointsReplicas = true
-  /// `failover.safeRestarts`: whether a crashed master stays down until it has been replaced.
-  package var hasSafeRestarts = false
-  /// `failover.spreadMasters`: whether to spread a cluster's masters over its hosts.
-  package var spreadsMasters = false
-  /// `failover.whenImpossible`: what happens to requests while no failover is possible.
-  package var whenImpossible = WhenImpossible.fail
+  /// What the daemon does about failovers.
+  package var failover = FailoverPolicy()
   /// When a write is acknowledged.
-  package var durability = Durability()
+  package var durability = DurabilityPolicy()
   /// Files with the encryption keys for session data.
   package var encryptionKeyFiles: [String] = []
   /// Locks that frameworks' drivers take by themselves; without prefixes they are ignored.
@@ -70,17 +56,12 @@ package struct Settings: Sendable {
   var readerWarnings: [String] = []
 
   /// All defaults for Sentinel or a cluster; names no master yet.
-  package init() {
-    gateway.proxy.blockingMax = 2048
-    gateway.proxy.replay = .strict
-    gateway.proxy.closesSubscribers = true
-    gateway.proxy.sessionLeaseMilliseconds = 5000
-  }
+  package init() {}
 
   /// The defaults for `redis.address`, behind which the replicas and their elections are unknown.
   static var fixedAddressDefaults: Settings {
     var settings = Settings()
-    (settings.usesFastFailover, settings.repointsReplicas) = (false, false)
+    settings.failover = settings.failover.watchingOnly
     settings.gateway.proxy.sessionLeaseMilliseconds = 0
     settings.durability.replicas = .connected
     settings.durability.timeoutMilliseconds = 1000
@@ -183,47 +164,6 @@ extension Settings {
       case ca
       /// Nothing: for tests only.
       case none
-    }
-  }
-
-  /// When a write is acknowledged.
-  package struct Durability: Sendable, Equatable {
-    /// What an acknowledgement means.
-    package enum Mode: String, Sendable, CaseIterable {
-      /// The master has the write.
-      case async
-      /// Replicas have it too.
-      case replicated
-    }
-
-    /// What an acknowledgement means.
-    package var mode = Mode.replicated
-    /// Which replicas must have a write.
-    package var replicas = ReplicaChoice.inSync
-    /// The fewest replicas that the in-sync set must have; nil derives that from the deployment.
-    package var minReplicas: Int?
-    /// Whether writes in flight are resolved after a failover.
-    package var exactlyOnce = true
-    /// How long replicas may take. After that the write is answered `UNREPLICATED`. Stalled
-    /// replicas get as long as a failover does.
-    package var timeoutMilliseconds: Int64 = 15_000
-
-    /// Whether writes wait for the in-sync set, unless their connection chooses otherwise.
-    package var isInSync: Bool { mode == .replicated && replicas == .inSync }
-    /// Which replicas must confirm a write.
-    package var writeRule: Redundancy.WriteRule {
-      guard mode == .replicated else { return .count(0) }
-      return switch replicas {
-      case .inSync: .inSync(minReplicas: minReplicas)
-      case .all: .all
-      case .count(let count): .count(count)
-      case .connected: .count(0)
-      }
-    }
-    /// Whether every write that this master has acknowledged is on the replica that a failover
-    /// would promote.
-    package func survivesFailover(of master: MasterView) -> Bool {
-      writeRule == .all || isInSync && master.minReplicas(minReplicas) > 0
     }
   }
 

@@ -25,7 +25,7 @@ extension Reader {
     checkHostLoss()
     checkSessionLease()
     checkSlowNodes()
-    if settings.spreadsMasters, !settings.cluster.isEnabled {
+    if settings.failover.spreadsMasters, !settings.cluster.isEnabled {
       complain(
         about: "failover.spreadMasters", "requires cluster.addresses; otherwise set it to false")
     }
@@ -45,9 +45,9 @@ extension Reader {
   }
 
   private mutating func checkHostLoss() {
-    let (key, limit) = ("failover.hostLossMilliseconds", settings.hostLossMilliseconds)
+    let (key, limit) = ("failover.hostLossMilliseconds", settings.failover.hostLossMilliseconds)
     guard limit > 0, requireTopology(for: key, otherwise: "set it to 0") else { return }
-    if !settings.usesFastFailover {
+    if !settings.failover.usesFastFailover {
       complain(about: key, "requires failover.fastFailover: true")
     } else if limit < HostLossTiming.recommendedMilliseconds {
       complain(about: key, "must be 0, or at least \(HostLossTiming.recommendedMilliseconds)")
@@ -64,7 +64,7 @@ extension Reader {
   }
 
   private mutating func checkSlowNodes() {
-    guard settings.avoidsSlowNodes else { return }
+    guard settings.failover.avoidsSlowNodes else { return }
     requireTopology(for: "failover.avoidSlowNodes", otherwise: "set it to false")
   }
 

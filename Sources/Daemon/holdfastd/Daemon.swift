@@ -66,15 +66,11 @@ struct Daemon {
     var watched = wiring.monitor
     watched.names = names
     watched.savedMasters = gateway.history.savedMasters
-    watched.repointsReplicas = settings.repointsReplicas
-    watched.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
-    watched.avoidsSlowNodes = settings.avoidsSlowNodes
     watched.onSlowNode = { events.post(JournalEvent(node: $0, isSlow: $1)) }
     watched.onVoteOnly = { events.post(JournalEvent(sentinel: $0, isVoteOnly: $1)) }
     watched.commandCount = { gateway.recentCommandCount }
     watched.areWritesReplicated = { [live] in live.current.durability.mode == .replicated }
     watched.onRepointed = { events.post(JournalEvent($0)) }
-    watched.spreadsMasters = settings.spreadsMasters
     watched.onMasterMove = { events.post(JournalEvent($0, failure: $1)) }
     watched.connectionName = HostEnvironment.connectionName
     if settings.cluster.isEnabled {

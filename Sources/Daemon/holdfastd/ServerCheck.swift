@@ -10,7 +10,7 @@ extension Wiring {
   /// Runs the ``UpgradeCheck`` with a monitor that only watches, because a daemon may be running.
   func serverProblems(_ settings: Settings) async -> [String]? {
     var watched = monitor
-    watched.usesFastFailover = false
+    watched.policy = settings.failover.watchingOnly
     watched.names = NameResolver()
     watched.names.map(settings.redis.addressMap)
     watched.connectionName = HostEnvironment.connectionName

@@ -56,8 +56,7 @@ struct Wiring {
       redisTLS: secrets.redisTLS.map { redis in
         .init(context: { redis.value }, serverName: settings.redis.tls.serverName)
       },
-      timings: timings, earlyCutOver: settings.earlyCutOver,
-      usesFastFailover: settings.usesFastFailover, whenImpossible: settings.whenImpossible)
+      timings: timings, policy: settings.failover)
     minimumPriority = settings.minimumPriority
   }
 
@@ -79,14 +78,11 @@ struct Wiring {
   ) throws -> ProxyConfiguration {
     var proxy = settings.gateway.proxy
     proxy.port = settings.tcp.address?.port ?? 0
-    if settings.durability.mode == .replicated {
-      proxy.durability = .replicated(
-        settings.durability.replicas, timeoutMilliseconds: settings.durability.timeoutMilliseconds)
-    }
+    proxy.durability = Durability(settings.durability)
     proxy.isExactlyOnce = settings.durability.exactlyOnce
     proxy.minReplicas = settings.durability.minReplicas
     proxy.knowsReplicas = settings.redis.address == nil
-    proxy.hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
+    proxy.hostLoss = settings.failover.hostLoss
     if settings.cluster.isEnabled {
       proxy.cluster = ClusterOptions(
         foldsDatabases: settings.cluster.databases == .fold,

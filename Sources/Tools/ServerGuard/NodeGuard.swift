@@ -97,7 +97,8 @@ package struct NodeGuard: Sendable {
         file: node, masterName: sentinel.master, seeds: sentinel.addresses,
         usesTLS: redis.tls.enabled, nodes: nodes,
         sentinels: Servers(try ServerAccess.probe(login, sentinel.tls, redis.addressMap)),
-        avoidsSlowNodes: settings.avoidsSlowNodes, areWritesInSync: settings.durability.isInSync)
+        avoidsSlowNodes: settings.failover.avoidsSlowNodes,
+        areWritesInSync: settings.durability.isInSync)
     }
   }
 

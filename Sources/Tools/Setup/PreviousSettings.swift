@@ -43,7 +43,7 @@ struct PreviousSettings: Sendable {
 
   /// The new file's limit if `init` turns host loss detection on.
   var hostLossMilliseconds: Int64 {
-    max(settings.hostLossMilliseconds, HostLossTiming.recommendedMilliseconds)
+    max(settings.failover.hostLossMilliseconds, HostLossTiming.recommendedMilliseconds)
   }
 
   /// The new file's rule if `init` turns durability on.

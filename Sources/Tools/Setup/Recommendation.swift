@@ -47,12 +47,13 @@ package struct Recommendation {
     let previous = request.previous
     facts.waitMilliseconds = previous.settings.gateway.proxy.waitMilliseconds
     facts.sentinelsKnowRenamedCommands = previous.settings.sentinel.knowsRenamedCommands
-    facts.hasSafeRestarts =
-      request.hasSafeRestarts || previous.settings.hasSafeRestarts || request.isForGuard
-    facts.usesFastFailover = features.contains(.fastFailover)
-    facts.repointsReplicas = features.contains(.repointing)
-    facts.avoidsSlowNodes = features.contains(.slowNodes)
-    facts.hostLossMilliseconds = features.contains(.hostLoss) ? previous.hostLossMilliseconds : 0
+    facts.failover.hasSafeRestarts =
+      request.hasSafeRestarts || previous.settings.failover.hasSafeRestarts || request.isForGuard
+    facts.failover.usesFastFailover = features.contains(.fastFailover)
+    facts.failover.repointsReplicas = features.contains(.repointing)
+    facts.failover.avoidsSlowNodes = features.contains(.slowNodes)
+    facts.failover.hostLossMilliseconds =
+      features.contains(.hostLoss) ? previous.hostLossMilliseconds : 0
     facts.writeRule = features.contains(.durability) ? previous.replicatedWriteRule : .count(0)
     facts.isExactlyOnce = features.contains(.exactlyOnce)
 
@@ -161,7 +162,7 @@ package struct Recommendation {
     }
     let tooLong = timeout.warning(
       waitMilliseconds: facts.waitMilliseconds, masterName: facts.masterName)
-    guard tooLong == nil, facts.usesFastFailover else { return tooLong }
+    guard tooLong == nil, facts.failover.usesFastFailover else { return tooLong }
     return facts.timeoutTooShortForFastFailover.map {
       "\(timeout.name) is \($0), which is too short for failover.fastFailover to have an effect. "
         + "Set it to \(ServerTimeout.recommendedMilliseconds)."

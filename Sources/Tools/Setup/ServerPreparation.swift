@@ -60,7 +60,7 @@ struct ServerPreparation {
       changes.append(["ACL", "SETUSER", server.info["acl-user"] ?? "default"] + rules)
       prepared.deniedPermissions.removeAll { $0.cause != .absent }
     }
-    if result.usesFastFailover,
+    if result.failover.usesFastFailover,
       result.exposedNodes.contains(where: { $0.address == server.address })
     {
       changes += ResyncDelay.changes(to: server.settings).map {

@@ -12,7 +12,7 @@ struct ClusterFastFailoverTests {
 
   init() {
     cluster.nodeTimeoutMilliseconds = 15_000
-    host = SimulatedHost(cluster, fastFailover: true)
+    host = SimulatedHost(cluster)
     cluster.run(for: 100)
   }
 
@@ -39,7 +39,7 @@ struct ClusterFastFailoverTests {
   }
 
   @Test func itIsOffByDefault() {
-    let other = SimulatedHost(cluster)
+    let other = SimulatedHost(cluster) { $0.usesFastFailover = false }
     cluster.run(for: 100)
     other.report(.closed, shard: 0)
     kill(andRun: 400)
@@ -68,7 +68,7 @@ struct ClusterFastFailoverTests {
     let cluster = SimulatedCluster(replicasEach: 2) {
       NodeAddress(host: "host\($0 == 3 ? 1 : $0)", port: 7000 + $0)
     }
-    let host = SimulatedHost(cluster, fastFailover: true)
+    let host = SimulatedHost(cluster)
     cluster.run(for: 100)
     cluster.set(0, .dead)
     host.request(0)
@@ -162,7 +162,7 @@ struct ClusterFastFailoverTests {
 
   @Test func aMaintenanceFlagThatWasNeverReadPreventsTheRequest() {
     cluster.maintenance = nil
-    let late = SimulatedHost(cluster, fastFailover: true)
+    let late = SimulatedHost(cluster)
     cluster.run(for: 100)
     cluster.set(0, .dead)
     late.request(0)
@@ -225,7 +225,7 @@ struct ClusterFastFailoverTests {
 
   /// The late host would choose the sibling, which has not heard of the promotion.
   @Test func aLateHostDoesNotDeposeTheNewMaster() {
-    let late = SimulatedHost(cluster, fastFailover: true)
+    let late = SimulatedHost(cluster)
     cluster.run(for: 100)
     cluster.nodes[6].isStale = true
     kill(andRun: 400)
@@ -236,7 +236,7 @@ struct ClusterFastFailoverTests {
   }
 
   @Test func manyHostsStartOneElection() {
-    let hosts = [host] + (0..<4).map { _ in SimulatedHost(cluster, fastFailover: true) }
+    let hosts = [host] + (0..<4).map { _ in SimulatedHost(cluster) }
     cluster.run(for: 100)
     cluster.set(0, .dead)
     for host in hosts {

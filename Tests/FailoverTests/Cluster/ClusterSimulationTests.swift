@@ -13,7 +13,7 @@ struct ClusterSimulationTests {
   @Test(arguments: TestRun.seeds(1...(TestRun.isFull ? 10 : 3), regressions: [], exploring: 300))
   func hostsConverge(seed: UInt64) {
     let cluster = SimulatedCluster(replicasEach: 1 + Int(seed % 2), seed: seed)
-    let hosts = (0..<2).map { _ in SimulatedHost(cluster, fastFailover: true) }
+    let hosts = (0..<2).map { _ in SimulatedHost(cluster) }
     cluster.gossipMilliseconds = 1..<150
     cluster.nodeTimeoutMilliseconds = 1000
     func run(_ milliseconds: Int64) {

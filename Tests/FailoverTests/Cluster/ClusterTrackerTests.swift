@@ -28,7 +28,7 @@ struct ClusterTrackerTests {
 
   @Test func locksResumeSoonAfterANewMasterGetsItsReplica() {
     let cluster = SimulatedCluster(replicasEach: 2)
-    let host = SimulatedHost(cluster, seeds: nil)
+    let host = SimulatedHost(cluster) { $0.usesFastFailover = false }
     cluster.run(for: 2000)
     cluster.gossipMilliseconds = 300..<301
     cluster.set(0, .dead)
@@ -189,7 +189,8 @@ struct ClusterTrackerTests {
   /// No worker reports anything, because a dead or frozen master sends no `MOVED`.
   @Test(arguments: [SimulatedCluster.Condition.dead, .frozen])
   func aPromotionIsFollowedWithin100Milliseconds(condition: SimulatedCluster.Condition) {
-    let host = startedHost()
+    let host = SimulatedHost(cluster) { $0.usesFastFailover = false }
+    cluster.run(for: 100)
     let before = host.view
     cluster.set(0, condition)
     cluster.run(for: cluster.nodeTimeoutMilliseconds - 1)

@@ -15,7 +15,7 @@ struct ShardFaultTests {
   init() { cluster.suspicionMilliseconds = 2000 }
 
   private func startedHost(_ whenImpossible: WhenImpossible = .fail) -> SimulatedHost {
-    let host = SimulatedHost(cluster, whenImpossible: whenImpossible)
+    let host = SimulatedHost(cluster) { $0.whenImpossible = whenImpossible }
     cluster.run(for: 100)
     return host
   }
@@ -55,7 +55,8 @@ struct ShardFaultTests {
 
   @Test func requestsWaitForASlowElection() {
     cluster.nodeTimeoutMilliseconds = 60_000
-    let host = startedHost()
+    let host = SimulatedHost(cluster) { $0.usesFastFailover = false }
+    cluster.run(for: 100)
     cluster.set(0, .dead)
     cluster.run(for: 10_000)
     #expect(!host.view.shards[0].isServing && !host.view.shards[0].isFailoverImpossible)

@@ -9,8 +9,8 @@ import Testing
 struct ShardReportTests {
   private let cluster = SimulatedCluster()
 
-  private func startedHost(fastFailover: Bool = false) -> SimulatedHost {
-    let host = SimulatedHost(cluster, fastFailover: fastFailover)
+  private func startedHost(fastFailover: Bool = true) -> SimulatedHost {
+    let host = SimulatedHost(cluster) { $0.usesFastFailover = fastFailover }
     cluster.run(for: 100)
     return host
   }

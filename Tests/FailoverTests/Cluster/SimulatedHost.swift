@@ -35,16 +35,13 @@ final class SimulatedHost {
   private var epochs: [Int: UInt64] = [:]
 
   init(
-    _ cluster: SimulatedCluster, seeds: [NodeAddress]? = nil, fastFailover: Bool = false,
-    hostLossMilliseconds: Int64 = 0, whenImpossible: WhenImpossible = .fail,
-    identity: ClusterIdentity? = nil
+    _ cluster: SimulatedCluster, seeds: [NodeAddress]? = nil, identity: ClusterIdentity? = nil,
+    _ change: (inout FailoverPolicy) -> Void = { _ in }
   ) {
     self.cluster = cluster
     var configuration = ClusterTracker.Configuration(seeds: seeds ?? (0..<3).map(cluster.address))
     configuration.identity = identity
-    configuration.isFastFailoverEnabled = fastFailover
-    configuration.hostLoss = HostLossTiming(limitMilliseconds: hostLossMilliseconds)
-    configuration.whenImpossible = whenImpossible
+    change(&configuration.policy)
     configuration.rotationOffset = UInt16(cluster.random.number(in: 0..<100))
     tracker = ClusterTracker(configuration: configuration)
     cluster.after(1) { [weak self] in self?.send(.tick) }

@@ -12,7 +12,7 @@ struct ClusterHostLossTests {
   init() {
     cluster.nodeTimeoutMilliseconds = 15_000
     hosts = (0..<3).map { [cluster] _ in
-      SimulatedHost(cluster, fastFailover: true, hostLossMilliseconds: 600)
+      SimulatedHost(cluster) { $0.hostLossMilliseconds = 600 }
     }
     cluster.run(for: 100)
   }

@@ -15,7 +15,7 @@ import Testing
   /// - Parameter firstSentinelHost: Where the others say that the lowest sentinel runs.
   private mutating func start(limit: Int64 = 600, firstSentinelHost: String? = nil) {
     driver = TrackerDriver {
-      ($0.usesFastFailover, $0.hostLoss) = (true, HostLossTiming(limitMilliseconds: limit))
+      $0.policy.hostLossMilliseconds = limit
     }
     driver.downAfterMilliseconds = 5000
     driver.nodes = [

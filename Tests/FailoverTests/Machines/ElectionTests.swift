@@ -41,6 +41,7 @@ import Testing
 
   @Test func aRestartedMasterNeedsNewVotes() {
     var (input, effects) = (TrackerInput.serving(), Effects())
+    input.configuration.policy.usesFastFailover = false
     var election = elected(input)
     input.now += 1
     let node = input.probe(nodeA, .identified(.masterA(runID: "new")))

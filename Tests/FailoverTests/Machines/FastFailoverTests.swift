@@ -8,8 +8,6 @@ import Testing
   private var machine = FastFailover()
   private var effects = Effects()
 
-  init() { input.configuration.usesFastFailover = true }
-
   /// Fails the master's probes, 80 ms apart. Returns which of them led to a failover request.
   private mutating func fail(
     _ count: Int, with failure: ProbeFailure = .refused, replicaOffset: UInt64 = 100

@@ -34,10 +34,10 @@ final class RepointingSimulation {
   private(set) var violations: [String] = []
   private var scheduled: [Int64: [() -> Void]] = [:]
 
-  init(nodes: Int = 3, hosts count: Int = 1, earlyCutOver: EarlyCutOver = .always) {
+  init(nodes: Int = 3, hosts count: Int = 1, _ change: (inout FailoverPolicy) -> Void = { _ in }) {
     redis = SimulatedRedis(count: nodes)
     var configuration = TrackerConfiguration(masterName: "sessions", seeds: TrackerDriver.sentinels)
-    (configuration.usesFastFailover, configuration.earlyCutOver) = (true, earlyCutOver)
+    change(&configuration.policy)
     hosts = Array(repeating: MasterTracker(configuration: configuration), count: count)
     for sentinel in sentinels { broadcast(.subscribed(sentinel.address)) }
     run(for: 500)

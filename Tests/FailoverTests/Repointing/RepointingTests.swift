@@ -21,7 +21,7 @@ import Testing
 
   @Test(arguments: Trigger.allCases, [1, 8])
   func oneHostRepointsAndWritesResumeBeforeTheAnnouncement(_ trigger: Trigger, hosts: Int) throws {
-    let world = RepointingSimulation(nodes: 4, hosts: hosts)
+    let world = RepointingSimulation(nodes: 4, hosts: hosts) { $0.repointsReplicas = false }
     start(trigger, in: world)
     world.run(for: 2000)
     #expect(world.executed == [Self.follow, .init(replica: 3, master: 1)])
@@ -32,15 +32,25 @@ import Testing
     #expect(world.redis.nodes[1].writes == Array(world.acknowledged.indices))
   }
 
+  @Test(arguments: [1, 8]) func everyFailoverIsRepointedByDefault(hosts: Int) throws {
+    let world = RepointingSimulation(nodes: 4, hosts: hosts)
+    world.startFailover(at: 0)
+    expectSettled(world, on: 1)
+    #expect(Set(world.executed.map(\.replica)) == [2, 3])
+    #expect(world.executed.allSatisfy { $0.master == 1 } && world.redis.fullResyncCount == 0)
+    let resumed = try #require(world.acknowledged.first { $0.node == 1 })
+    #expect(resumed.at < world.announcedAt ?? .min)
+  }
+
   @Test func someoneElsesFailoverIsLeftToSentinel() {
-    let world = RepointingSimulation()
+    let world = RepointingSimulation { $0.repointsReplicas = false }
     world.startFailover(at: 0)
     expectSettled(world, on: 1)
     #expect(world.executed == [] && world.obstacles == [])
   }
 
   @Test func aRequestDoesNotCoverAnotherLeadersFailover() {
-    let world = RepointingSimulation()
+    let world = RepointingSimulation { $0.repointsReplicas = false }
     world.switchOver()
     world.sentinels[0].failover = nil
     world.run(for: 1000)
@@ -50,7 +60,7 @@ import Testing
   }
 
   @Test func withoutAnEarlyCutOverNothingIsRepointed() {
-    let world = RepointingSimulation(earlyCutOver: .never)
+    let world = RepointingSimulation { $0.earlyCutOver = .never }
     world.switchOver()
     expectSettled(world, on: 1)
     #expect(world.executed == [])

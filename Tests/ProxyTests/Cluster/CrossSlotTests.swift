@@ -24,6 +24,7 @@ import Testing
   // MARK: Transactions
 
   @Test func eachSlotGetsOneTransactionAndRepliesKeepTheirOrder() {
+    for master in cluster.masters { master.log = [] }
     let reply = execute("PING", "MSET {a} 1 {b} 2", "INCR {b}", "INCR {c}", "MGET {c} {a} {b}")
     #expect(reply == "[+PONG +OK :3 :1 [1 1 3]]")
     #expect(cluster.masters.map { $0.log.count { $0 == "EXEC" } } == [1, 1, 1])

@@ -26,7 +26,7 @@ extension FakeCluster {
 
 /// Keyspace notifications on a cluster, where each master sends only its own.
 @Suite struct KeyspaceEventTests {
-  private let cluster = FakeCluster()
+  private let cluster = FakeCluster { $0.closesSubscribers = false }
   private var rig: Rig { cluster.rig }
   private let channel = "__keyevent@0__:del"
 

@@ -154,6 +154,8 @@ import Testing
   @Test(arguments: ["GET {a}", "SET {a} second"])
   func aRejectedWriteIsNotReorderedWithALaterCommand(later: String) {
     let client = rig.connect()
+    // Replicated writes would be rejected and retried together.
+    rig.send(client, "HOLDFAST.DURABILITY ASYNC")
     var isFirst = true
     cluster.masters[2].fault = { _, _ in
       defer { isFirst = false }
@@ -169,6 +171,8 @@ import Testing
 
   @Test func aCommandAfterASupersededScriptIsAnswered() {
     let client = rig.connect()
+    // Replicated writes would be rejected and retried together.
+    rig.send(client, "HOLDFAST.DURABILITY ASYNC")
     var isFirst = true
     cluster.masters[2].fault = { _, _ in
       defer { isFirst = false }
@@ -311,6 +315,7 @@ import Testing
       }
     }
     for tag in tags { cluster.close(slotOf: tag) }
+    cluster.publish()
     rig.advance(500)
     #expect(clients.map { $0.replies() } == expected)
     #expect(

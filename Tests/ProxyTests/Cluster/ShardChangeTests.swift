@@ -8,7 +8,7 @@ import Testing
 
 /// Requests while a shard switches over, joins the cluster or is lost. `{a}` is on shard 2.
 @Suite struct ShardChangeTests {
-  private let cluster = FakeCluster()
+  private var cluster = FakeCluster()
   private var rig: Rig { cluster.rig }
 
   /// Announces the new master of shard 2.
@@ -53,6 +53,7 @@ import Testing
   /// After `CLUSTER FAILOVER FORCE`, the old master can still acknowledge a write and lose it.
   @Test(arguments: [false, true]) func aLateOrMissingAcknowledgementIsUncertain(isLate: Bool) {
     let (client, old) = (rig.connect(), cluster.masters[2])
+    rig.send(client, "HOLDFAST.DURABILITY ASYNC")
     old.isHoldingReplies = true
     rig.send(client, "INCR {a}")
     switchOver()
@@ -68,7 +69,10 @@ import Testing
     ("role:slave\r\nmaster_link_status:down\r\nmaster_replid2:0a1", "-\(ErrorReply.uncertain)"),
     ("role:master\r\nmaster_replid2:0a1", "-\(ErrorReply.uncertain)"),
   ])
-  func aHeldWriteIsConfirmedOnlyIfTheOldMasterRejoinsWithoutLoss(info: String, expected: String) {
+  mutating func anUnstampedWriteIsConfirmedOnlyIfTheOldMasterRejoinsWithoutLoss(
+    info: String, expected: String
+  ) {
+    cluster = FakeCluster { $0.isExactlyOnce = false }
     let (client, old) = (rig.connect(), cluster.masters[2])
     rig.send(client, "HOLDFAST.DURABILITY REPLICATED REPLICAS 1 TIMEOUT 5000")
     old.replicaCount = 0
@@ -119,9 +123,9 @@ import Testing
     ("TRYAGAIN in a minute", "TRYAGAIN in a minute"),
   ])
   func anUnconfirmedErrorIsPassedOnOnlyIfNoNodeSendsIt(error: String, expected: String) {
-    cluster.masters[2].fault = { command, _ in command.hasPrefix("EVAL") ? .error(error) : nil }
+    cluster.masters[2].fault = { command, _ in command.hasPrefix("EVAL err") ? .error(error) : nil }
     #expect(rig.send(rig.connect(), "EVAL err 1 {a}") == ["-\(expected)"])
-    #expect(cluster.masters[2].log.count { $0.hasPrefix("EVAL") } == 1)
+    #expect(cluster.masters[2].log.count { $0.hasPrefix("EVAL err") } == 1)
   }
 
   @Test func anEvaluatedScriptExistsOnEveryShard() {

@@ -25,6 +25,7 @@ import Testing
   @Test(arguments: [true, false])
   func aSilentMastersWritesAreHeldUntilItIsVerified(isReplaced: Bool) {
     let client = rig.connect()
+    let before = cluster.masters[0].store.values
     cluster.masters[0].isHoldingReplies = true
     rig.send(client, "SET {b}key value", "INCR {b}count")
     cluster.unavailable.insert(0)
@@ -34,12 +35,12 @@ import Testing
     #expect(client.replies() == [])
 
     if isReplaced {
-      cluster.masters[0].store.values[0] = [:]
+      cluster.masters[0].store.values = before
       cluster.promote(0)
     }
     cluster.unavailable.remove(0)
     cluster.publish()
-    #expect(client.replies() == ["+OK", isReplaced ? "-\(ErrorReply.uncertain)" : ":1"])
+    #expect(client.replies() == ["+OK", ":1"])
     #expect(cluster.value(of: "{b}key") == "value")
     rig.expectNothingHeld()
   }

@@ -145,6 +145,8 @@ import Testing
   }
 
   @Test func theBarrierWritesAKeyOfItsShard() {
+    let cluster = FakeCluster { $0.ignoreReplicas() }
+    let rig = cluster.rig
     let client = rig.connect()
     rig.send(client, "SET {b} 1", "SET {a} 1")
     cluster.masters[2].replicaCount = 0
@@ -211,7 +213,7 @@ import Testing
     cluster.promote(0)
     cluster.publish()
     let replies = affected.replies()
-    #expect(replies.prefix(2) == ["+OK", "-\(ErrorReply.uncertain)"])
+    #expect(replies.prefix(2) == ["+OK", ":1"])
     #expect(Array(replies.dropFirst(2)) == commands.map { _ in "+OK" })
     rig.expectNothingHeld()
     #expect(rig.worker.miscounts == [])

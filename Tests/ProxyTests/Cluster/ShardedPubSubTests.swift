@@ -7,7 +7,7 @@ import Testing
 
 /// Subscriptions on a cluster. The channels `{a}` and `{d}` are in different slots of shard 2.
 @Suite struct ShardedPubSubTests {
-  private let cluster = FakeCluster()
+  private let cluster = FakeCluster { $0.closesSubscribers = false }
   private var rig: Rig { cluster.rig }
 
   private func subscribers(of channel: String, at shard: Int) -> [FakeConnection] {

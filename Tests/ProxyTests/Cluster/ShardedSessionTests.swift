@@ -8,7 +8,10 @@ import Testing
 
 /// Session commands on a cluster in which a shard or its replica is down.
 @Suite struct ShardedSessionTests {
-  private let cluster = FakeCluster { $0.sessions.idStorage = .plain }
+  private let cluster = FakeCluster {
+    $0.ignoreReplicas()
+    $0.sessions.idStorage = .plain
+  }
   private var rig: Rig { cluster.rig }
 
   init() {
@@ -28,7 +31,7 @@ import Testing
     rig.advance(15_000)
     #expect(client.replies() == ["[:1 pending]"])
     #expect(rig.denied.count == 1)
-    master.replicaCount = 1
+    master.replicaCount = 2
     master.isHoldingWaits = false
     rig.advance(15_000)
     #expect(rig.denied.isEmpty)

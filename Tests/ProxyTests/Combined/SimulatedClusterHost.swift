@@ -30,9 +30,8 @@ final class SimulatedClusterHost {
     self.servers = servers
     let scenario = servers.scenario
     var configuration = ClusterTracker.Configuration(seeds: model.nodes.indices.map(model.address))
-    configuration.isFastFailoverEnabled = scenario.settings.usesFastFailover
-    configuration.hostLoss = HostLossTiming(
-      limitMilliseconds: scenario.settings.hostLossMilliseconds)
+    configuration.policy.usesFastFailover = scenario.settings.usesFastFailover
+    configuration.policy.hostLossMilliseconds = scenario.settings.hostLossMilliseconds
     tracker = ClusterTracker(configuration: configuration)
     rig = Rig {
       $0.cluster = ClusterOptions(foldsDatabases: false)
@@ -40,7 +39,7 @@ final class SimulatedClusterHost {
     }
     rig.makeDeterministic(seed: scenario.seed)
     locks = SimulatedLocks(rig, seed: scenario.seed)
-    heartbeats = configuration.hostLoss.map(SimulatedHeartbeats.init)
+    heartbeats = configuration.policy.hostLoss.map(SimulatedHeartbeats.init)
     sampler = SimulatedSampler(servers)
     servers.onExit = { [unowned self] in send(.closed($0.address), after: 1) }
     rig.isReachable = { [unowned self] in node(at: $0).condition != .dead }

@@ -14,7 +14,7 @@ import Testing
   @Test(arguments: [false, true], [false, true])
   func aWriteThatLostItsReplyIsAnsweredWithoutRunningAgain(isCluster: Bool, failsOver: Bool) {
     for (commands, reply) in Self.writes {
-      let shard = StampedShard(isCluster: isCluster)
+      let shard = StampedShard(isCluster: isCluster) { $0.replay = .standard }
       let client = shard.execute(commands)
       shard["k"] = "theirs"
       shard.rig.cut(shard.master.server)

@@ -37,6 +37,8 @@ final class JournaledMaster: FakeCommands {
   /// The states since the last `WAIT`. None is in the middle of a transaction.
   var replicaStates: [Data] { journal + [data] }
 
+  func advanceOffset() {}
+
   func rejection(of command: [String]) -> String? {
     let name = command == ["CLIENT", "REPLY", "SKIP"] ? "client|reply" : command[0].lowercased()
     if forbidden.contains(name) { return "NOPERM no permissions to run the '\(name)' command" }

@@ -77,10 +77,10 @@ final class ModelDeployment {
     var configuration = TrackerConfiguration(
       masterName: "sessions",
       seeds: (1...3).map { ModelSentinel.Member($0).address })
-    configuration.earlyCutOver = earlyCutOver
-    configuration.usesFastFailover = usesFastFailover
-    configuration.hostLoss = rig.worker.configuration.hostLoss
-    configuration.repointsReplicas = servers?.scenario.settings.repointsReplicas ?? false
+    configuration.policy.earlyCutOver = earlyCutOver
+    configuration.policy.usesFastFailover = usesFastFailover
+    configuration.policy.hostLossMilliseconds = servers?.scenario.settings.hostLossMilliseconds ?? 0
+    configuration.policy.repointsReplicas = servers?.scenario.settings.repointsReplicas ?? false
     tracker = MasterTracker(configuration: configuration)
     sentinels = (1...3).map { ModelSentinel(number: $0, master: 7001, deployment: self) }
     for node in nodes { rig.masters[node.port] = node.server }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Proxy
 import ProxyTestKit
 import Testing
@@ -12,8 +13,8 @@ import Testing
     Rig.serving(old) { $0.durability = .replicated(.count(1), timeoutMilliseconds: 15_000) }
   }
 
-  @Test(arguments: [("SET k 1", "[+OK]"), ("INCR k", "-UNCERTAIN")])
-  func aHeldTransactionIsRetriedIfItIsRepeatable(command: String, reply: String) {
+  @Test(arguments: [("SET k 1", "[+OK]"), ("INCR k", "[:1]")])
+  func aHeldTransactionThatTheNewMasterLacksIsRetried(command: String, reply: String) {
     let rig = replicatedRig()
     let client = rig.connect()
     old.isHoldingWaits = true

@@ -12,7 +12,7 @@ import Testing
     var reply: [UInt8] = []
     reply.write(value, .two)
     shard.redis.server.fault = { line, _ in
-      line.hasPrefix(name) ? .bytes(reply, isLast: false) : nil
+      line.hasPrefix(name) ? .result(reply) : nil
     }
   }
 
@@ -56,8 +56,8 @@ import Testing
     rig.push(worker, Rig.bytes(Array(repeating: "LPOP jobs", count: 100)))
     rig.endIteration()
     for (id, connection) in rig.sortedConnections {
-      while connection.run(limit: 1) > 0 {
-        rig.deliver(id, connection)
+      while connection.run(limit: 1) > 0 || !connection.outbox.isEmpty {
+        rig.deliver(id, connection, limit: 65_536)
         rig.endIteration()
       }
     }
@@ -70,6 +70,7 @@ import Testing
   @Test(arguments: [0, 6]) func idleWorkersLeaveRoomForTransactions(blockingMax: Int) {
     let master = FakeMaster()
     let rig = Rig.serving(master) {
+      $0.closesSubscribers = false
       ($0.dedicatedMax, $0.blockingMax, $0.waitMilliseconds) = (2, blockingMax, 500)
     }
     master.isPatient = true

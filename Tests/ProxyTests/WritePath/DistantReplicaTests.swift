@@ -12,7 +12,10 @@ import Testing
   func waitForReplicasEndsOnceALaggingReplicaHasTheWrite(isCluster: Bool, mode: String) {
     for seed in TestRun.seeds(1...4, exploring: 200) {
       var random = SimulationRandom(state: seed)
-      let (shard, lag) = (LaggingShard(isCluster: isCluster), Int64(random.number(7...24) * 10))
+      let (shard, lag) = (
+        LaggingShard(isCluster: isCluster) { ($0.durability, $0.hostLoss) = (.async, nil) },
+        Int64(random.number(7...24) * 10)
+      )
       shard.lags = [1: random.pick([0, lag]), 2: lag]
       let (first, second, reply) =
         mode == "WAIT"

@@ -12,6 +12,7 @@ import Testing
   private func shard(isCluster: Bool) -> LaggingShard {
     LaggingShard(isCluster: isCluster) {
       ($0.hostLoss, $0.sessionLeaseMilliseconds) = (HostLossTiming(limitMilliseconds: 600), 1200)
+      $0.durability = .async
     }
   }
 
@@ -43,7 +44,8 @@ import Testing
   ) {
     let shard = LaggingShard(isCluster: false) {
       ($0.hostLoss, $0.waitMilliseconds) = (HostLossTiming(limitMilliseconds: 600), wait)
-      if isReplicated { $0.durability = .replicated(.count(1), timeoutMilliseconds: 1000) }
+      $0.sessionLeaseMilliseconds = 0
+      $0.durability = isReplicated ? .replicated(.count(1), timeoutMilliseconds: 1000) : .async
     }
     shard.lags = [1: 0]
     _ = shard.run(for: 1500)
@@ -57,7 +59,7 @@ import Testing
   ) {
     let shard = LaggingShard(isCluster: isCluster) {
       ($0.hostLoss, $0.waitMilliseconds) = (HostLossTiming(limitMilliseconds: 600), 1000)
-      $0.sessionLeaseMilliseconds = sessionLease
+      ($0.sessionLeaseMilliseconds, $0.durability) = (sessionLease, .async)
     }
     shard.lags = [:]
     _ = shard.run(for: 1500)

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import RESP
 import TestSupport
@@ -127,7 +128,7 @@ import Testing
   }
 
   @Test(arguments: [0, 1]) func waitCountsTheReplicasOfAShardThatImportsItsFirstSlot(count: Int) {
-    let cluster = FakeCluster()
+    let cluster = FakeCluster { ($0.durability, $0.hostLoss) = (.async, nil) }
     cluster.addShard()
     cluster.open(slotOf: "{a}", to: 3)
     cluster.publish()

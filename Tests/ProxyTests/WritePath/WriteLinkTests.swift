@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import ProxyTestKit
 import Testing
 
@@ -12,7 +13,10 @@ import Testing
   private let connection: FakeConnection
 
   init() throws {
-    rig = Rig.serving(master) { $0.durability = .replicated(.all, timeoutMilliseconds: 300) }
+    rig = Rig.serving(master) {
+      $0.isExactlyOnce = false
+      $0.durability = .replicated(.all, timeoutMilliseconds: 300)
+    }
     client = rig.connect()
     for _ in 0..<3 { rig.send(client, "SET a 0") }
     let id = try #require(rig.upstream.pool.writeLink?.id)
@@ -24,10 +28,12 @@ import Testing
     rig.endIteration()
     #expect(
       connection.inbox
-        == Rig.bytes(["SET a 1", "INCR n", "PUBLISH holdfast:barrier ''", "WAIT 2 50"]))
+        == Rig.bytes([
+          "SET a 1", "INCR n", "PUBLISH holdfast:barrier ''", "WAIT 2 50", "INFO replication",
+        ]))
     master.log = []
     rig.pump()
-    #expect(client.replies() == ["+OK", ":1"] && master.log.count == 4)
+    #expect(client.replies() == ["+OK", ":1"] && master.log.count == 5)
   }
 
   @Test func aRoundDelaysNoReadAndNoAsynchronousWrite() {

@@ -67,7 +67,10 @@ package final class FakeCluster {
         runID: master.runID,
         state: unavailable.contains(shard)
           ? .waiting(reason: "shard \(shard) is down") : .serving(isProvisional: false),
-        replicaCount: 1, heardMilliseconds: rig.now)
+        heardMilliseconds: rig.now)
+    }
+    for shard in shards.indices {
+      shards[shard].setHealthyReplicas(FakeMaster.replicas(count: 2), isCluster: true)
     }
     for shard in lost {
       shards[shard].state = .failoverImpossible(reason: "shard \(shard) is lost")

@@ -6,8 +6,11 @@ extension FakeConnection {
   /// The database that stands in for the stamps' sorted set.
   package static let stamps = -1
 
-  /// Replaces a cluster's stamping script with the command that it runs.
-  static func withoutStampScript(_ command: [String]) -> [String] {
+  /// Replaces the scripts that store stamps or hide them with the commands that they run.
+  static func withoutStampScripts(_ command: [String]) -> [String] {
+    if command.count > 4, command[0] == "EVAL_RO", command[3].hasPrefix("holdfast:stamps") {
+      return Array(command[4...])
+    }
     let isScript =
       command.count == 6 && command[0] == "EVAL" && command[3].hasPrefix("holdfast:stamps")
     return isScript ? ["ZADD"] + command[3...] : command
@@ -21,7 +24,7 @@ extension FakeConnection {
     else { return false }
     if command[0] == "ZADD" {
       master.store.values[Self.stamps, default: [:]][command[3]] = command[2]
-      master.store.executed.append("")
+      master.commands?.advanceOffset()
     }
     let scores = command[2...].map {
       master.store.values[Self.stamps]?[$0].map { RESPValue.text($0) } ?? .null

@@ -19,6 +19,7 @@ package final class FakeConnection {
   /// Pattern subscriptions under the key "P", and sharded ones under "S".
   package var otherChannels: [String: Set<String>] = [:]
   package var queued: [[String]]?
+  private var queuedResults: [Int: [UInt8]] = [:]
   package var isDirty = false
   package var watched: [String: Int] = [:]
   package var blockedOn: String?
@@ -42,7 +43,7 @@ package final class FakeConnection {
       count += 1
       let (isSkipped, length) = (skipsReply, outbox.count)
       skipsReply = false
-      take(Self.withoutStampScript(command))
+      take(Self.withoutStampScripts(command))
       if isSkipped { outbox = Array(outbox.prefix(length)) }
     }
     return count
@@ -66,6 +67,7 @@ package final class FakeConnection {
   private func take(_ command: [String]) {
     let line = command.joined(separator: " ")
     master.log.append(line)
+    master.offset += 1
     switch master.fault?(line, self) {
     case .dropBefore: return end()
     case .dropAfter:
@@ -77,6 +79,13 @@ package final class FakeConnection {
     case .bytes(let bytes, let isLast):
       outbox += bytes
       if isLast { close() }
+    case .result(let bytes):
+      guard let position = queued?.count, command != ["EXEC"] else {
+        queued = nil
+        return outbox += bytes
+      }
+      queuedResults[position] = bytes
+      answer(command)
     case nil where master.checksArity && !hasFittingArity(command):
       outbox.writeError("ERR wrong number of arguments for '\(command[0].lowercased())' command")
       if queued != nil { isDirty = true }
@@ -120,6 +129,15 @@ package final class FakeConnection {
       return outbox.writeError("ERR Can't execute '\(name.lowercased())': only ...")
     }
     if ["EXEC", "DISCARD"].contains(name), command.count > 1 { return answerMalformed(name) }
+    if master.isBusy, !answersBusy(name, command) {
+      let text = "BUSY Redis is busy running a script."
+      guard name == "EXEC" else {
+        isDirty = true
+        return outbox.writeError(text)
+      }
+      (queued, watched) = (nil, [:])
+      return outbox.writeError("EXECABORT Transaction discarded because of: \(text)")
+    }
     if queued != nil, !["EXEC", "DISCARD", "MULTI", "WATCH", "RESET"].contains(name) {
       if let rejection = rejection(of: command) {
         isDirty = true
@@ -127,9 +145,6 @@ package final class FakeConnection {
       }
       queued?.append(command)
       return outbox.writeSimple("QUEUED")
-    }
-    if master.isBusy, !answersBusy(name, command) {
-      return outbox.writeError("BUSY Redis is busy running a script.")
     }
     if let rejection = master.commands?.rejection(of: command) {
       return outbox.writeError(rejection)
@@ -139,7 +154,8 @@ package final class FakeConnection {
   }
 
   private func answersBusy(_ name: String, _ command: [String]) -> Bool {
-    ["AUTH", "HELLO", "RESET"].contains(name) || (name == "SCRIPT" && command[1] == "KILL")
+    ["AUTH", "HELLO", "RESET", "MULTI", "DISCARD", "WATCH", "UNWATCH"].contains(name)
+      || (name == "SCRIPT" && command[1] == "KILL")
   }
 
   private func answerMalformed(_ name: String) {
@@ -191,8 +207,8 @@ package final class FakeConnection {
       }
       database = number
       outbox.writeSimple("OK")
-    case "INFO" where command == ["INFO", "replication"] && master.info.isEmpty:
-      outbox.writeBulk("# Replication\r\nrole:\(master.role)\r\nconnected_slaves:0\r\n")
+    case "INFO" where command == ["INFO", "replication"] && !master.info.hasPrefix("role:"):
+      outbox.writeBulk(master.replicationInfo)
     case "INFO" where command != ["INFO", "server"]: outbox.writeVerbatim(master.info, version)
     case "INFO": outbox.writeBulk("# Server\r\nredis_version:7.0.15\r\nrun_id:\(master.runID)\r\n")
     case "ROLE":
@@ -211,8 +227,7 @@ package final class FakeConnection {
     case "SUBSCRIBE", "UNSUBSCRIBE", "PSUBSCRIBE", "PUNSUBSCRIBE", "SSUBSCRIBE", "SUNSUBSCRIBE":
       subscribe(name, command)
     case "MULTI":
-      queued = []
-      isDirty = false
+      (queued, queuedResults, isDirty) = ([], [:], false)
       outbox.writeSimple("OK")
     case "DISCARD":
       queued = nil
@@ -290,8 +305,10 @@ package final class FakeConnection {
       return outbox.writeError("EXECABORT Transaction discarded because of: \(rejection)")
     }
     outbox.writeArrayHeader(commands.count)
-    for command in commands {
-      if master.commands?.execute(command, on: self) != true {
+    for (position, command) in commands.enumerated() {
+      if let result = queuedResults[position] {
+        outbox += result
+      } else if master.commands?.execute(command, on: self) != true {
         execute(command[0].uppercased(), command)
       }
       // Nothing blocks in a transaction.

@@ -26,7 +26,12 @@ extension FakeConnection {
     if name.hasPrefix("EVAL"), command.count == 3, command[2] == "1" {
       return outbox.writeError("ERR Number of keys can't be greater than number of args")
     }
-    master.store.executed.append(command.joined(separator: " "))
+    if name == "EVAL", command.last?.hasPrefix("holdfast:barrier") == true {
+      return outbox.writeInteger(1)
+    }
+    if name != "WAIT", command != ["PUBLISH", "holdfast:barrier", ""] {
+      master.store.executed.append(command.joined(separator: " "))
+    }
     if isWrite, command.count > 1 { master.store.changes[command[1], default: 0] += 1 }
     let key = command.count > 1 ? command[1] : ""
     let value = self[key]

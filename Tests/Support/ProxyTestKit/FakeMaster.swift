@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// A fake server's data. A replica that was promoted without data loss shares it with the old
@@ -8,8 +9,13 @@ package final class FakeStore {
   package var values: [Int: [String: String]] = [:]
   /// How many times each key has been changed, for `WATCH`.
   package var changes: [String: Int] = [:]
-  /// Every data command that was executed, in order.
+  /// Every data command that was executed, in order, except those that confirm or stamp writes.
   package var executed: [String] = []
+
+  /// ``values`` without the stamps.
+  package var appValues: [Int: [String: String]] {
+    values.filter { $0.key != FakeConnection.stamps }
+  }
 
   package init() {}
 }
@@ -21,6 +27,8 @@ package enum Fault {
   case dropBefore, dropAfter
   /// These bytes are sent as the reply. If `isLast` is true, the connection is then closed.
   case bytes([UInt8], isLast: Bool)
+  /// These bytes are the command's result. In a transaction, they are part of the reply to `EXEC`.
+  case result([UInt8])
 }
 
 /// Replaces some of a fake Redis' commands.
@@ -29,6 +37,8 @@ package protocol FakeCommands: AnyObject {
   func rejection(of command: [String]) -> String?
   /// Returns false to leave the command to the fake.
   func execute(_ command: [String], on connection: FakeConnection) -> Bool
+  /// Called for a stamp, which the fake stores itself.
+  func advanceOffset()
 }
 
 /// An in-memory Redis server that implements only the behavior that the data path depends on.
@@ -43,7 +53,7 @@ package final class FakeMaster {
   package var keyspaceEvents = ""
   /// Other settings that `CONFIG GET` returns.
   package var settings: [(name: String, value: String)] = []
-  /// The reply to `INFO`, except for the `server` section that links request.
+  /// The reply to `INFO`, except for the sections that links and barriers request.
   package var info = ""
   /// Whether a script is running that only `SCRIPT KILL` will end.
   package var isBusy = false
@@ -75,6 +85,8 @@ package final class FakeMaster {
   private var sortedCache: [FakeConnection]?
   /// Every command received, including the daemon's own.
   package var log: [String] = []
+  /// The replication offset, which every command advances.
+  var offset = 0
   package var databasesMax = 16
   /// Whether a wrong number of arguments is rejected, as in Redis. If false, a command with too few
   /// arguments may trap.
@@ -85,6 +97,20 @@ package final class FakeMaster {
     self.port = port
     self.runID = runID
     self.store = store
+  }
+
+  /// The addresses of any master's replicas.
+  package static func replicas(count: Int) -> [NodeAddress] {
+    (0..<count).map { NodeAddress(host: "127.0.0.1", port: 9001 + $0) }
+  }
+
+  /// `INFO replication`, with ``replicaCount`` replicas that have every write.
+  var replicationInfo: String {
+    let lines = Self.replicas(count: replicaCount).enumerated().map {
+      "slave\($0):ip=\($1.host),port=\($1.port),state=online,offset=\(offset),lag=0\r\n"
+    }
+    return "# Replication\r\nrole:\(role)\r\nconnected_slaves:\(replicaCount)\r\n"
+      + lines.joined() + "master_repl_offset:\(offset)\r\n"
   }
 
   package func accept() -> FakeConnection {

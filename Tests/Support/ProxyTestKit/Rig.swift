@@ -56,6 +56,7 @@ package final class Rig {
   /// Every id that has been assigned to a connection.
   package var usedLinkIDs: Set<LinkID> = []
   private var generation: UInt64 = 0
+  private var servedStore: FakeStore?
   /// The master generations for which a link became ready.
   private(set) var readyGenerations: Set<UInt64> = []
   /// The worker's output and actions in order, for tests that compare two runs. Not recorded if
@@ -72,6 +73,7 @@ package final class Rig {
     worker.host.wallClockMicroseconds = { [unowned self] in now * 1000 }
   }
 
+  /// The worker has the daemon's defaults, except for its number of idle connections.
   package init(
     routing: Routing = Routing(), _ change: (inout ProxyConfiguration) -> Void = { _ in }
   ) {
@@ -80,6 +82,7 @@ package final class Rig {
     configuration.sparesMax = 1
     change(&configuration)
     worker = Worker(configuration: configuration, routing: routing)
+    if configuration.isExactlyOnce { worker.share(VersionReads()) }
     worker.host.random = RandomSource(SimulationRandom(state: 1))
     worker.nowMicroseconds = now * 1000
   }
@@ -96,7 +99,15 @@ package final class Rig {
   // MARK: Control plane
 
   /// Announces `master` as the verified master of a new generation.
+  ///
+  /// A successor with an empty store stands for a replica that lacks the test's writes. It has the
+  /// writers' registrations, which are older, so the absence of their stamps proves that.
   package func serve(_ master: FakeMaster, isPumping: Bool = true) {
+    if master.store.values.isEmpty, let previous = servedStore {
+      master.store.values[FakeConnection.stamps] = previous.values[FakeConnection.stamps]?
+        .filter { !$0.key.contains(":") }
+    }
+    servedStore = master.store
     generation += 1
     masters[master.port] = master
     announce(.serving(isProvisional: false), master)
@@ -108,13 +119,13 @@ package final class Rig {
     replicaCount: Int = 2, areReplicasAwaited: Bool = false, heardMilliseconds: Int64? = nil
   ) {
     let address = master.map { NodeAddress(host: "127.0.0.1", port: $0.port) }
-    worker.masterChanged(
-      MasterView(
-        generation: generation, address: address ?? worker.view.address,
-        runID: master?.runID ?? worker.view.runID, state: state, fence: fence,
-        replicaCount: replicaCount, areReplicasAwaited: areReplicasAwaited,
-        failoverNumber: failoverNumber, heardMilliseconds: heardMilliseconds ?? now),
-      nowMilliseconds: now)
+    var view = MasterView(
+      generation: generation, address: address ?? worker.view.address,
+      runID: master?.runID ?? worker.view.runID, state: state, fence: fence,
+      areReplicasAwaited: areReplicasAwaited, failoverNumber: failoverNumber,
+      heardMilliseconds: heardMilliseconds ?? now)
+    view.setHealthyReplicas(FakeMaster.replicas(count: replicaCount), isCluster: false)
+    worker.masterChanged(view, nowMilliseconds: now)
   }
 
   /// Fences writes, as when a failover may be replacing the master.

@@ -44,9 +44,9 @@ extension Scenario.Settings {
       let daemon = try? Settings.load(file: emptyFile, environment: [:], flags: servers + flags)
     else { preconditionFailure("the daemon rejects \(flags)") }
     let proxy = daemon.gateway.proxy
-    usesFastFailover = daemon.usesFastFailover
-    repointsReplicas = daemon.repointsReplicas && mode == .sentinel
-    (hostLossMilliseconds, avoidsSlowNodes) = (daemon.hostLossMilliseconds, daemon.avoidsSlowNodes)
+    usesFastFailover = daemon.failover.usesFastFailover
+    repointsReplicas = daemon.failover.repointsReplicas && mode == .sentinel
+    (hostLossMilliseconds, avoidsSlowNodes) = (daemon.failover.hostLossMilliseconds, daemon.failover.avoidsSlowNodes)
     (closesSubscribers, retriesSlowReads) = (proxy.closesSubscribers, proxy.retriesSlowReads)
     (sessionLeaseMilliseconds, replay) = (proxy.sessionLeaseMilliseconds, proxy.replay)
     isExactlyOnce = daemon.durability.exactlyOnce

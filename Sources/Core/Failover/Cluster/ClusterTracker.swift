@@ -15,14 +15,10 @@ package struct ClusterTracker: Sendable {
     package var tickMilliseconds: Int64 = 1000
     /// Where this host starts its round of topology queries, so that hosts ask different nodes.
     package var rotationOffset: UInt16 = 0
-    /// Whether to trigger a failover when a master is provably dead.
-    package var isFastFailoverEnabled = false
-    /// Nil unless a master whose host is silent is replaced.
-    package var hostLoss: HostLossTiming?
+    /// What the tracker does about failovers.
+    package var policy = FailoverPolicy()
     /// The hash slot of ``MasterTracker/maintenanceKey``.
     package var maintenanceSlot = 0
-    /// What happens to the requests for a shard that cannot fail over.
-    package var whenImpossible = WhenImpossible.fail
 
     package init(seeds: [NodeAddress]) {
       self.seeds = seeds.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
@@ -100,7 +96,7 @@ package struct ClusterTracker: Sendable {
     case .forceAccepted(let request):
       fastFailover.accepted(request)
       return []
-    case .hostLoss(let event): silentHosts.handle(event, configuration.hostLoss, now: now)
+    case .hostLoss(let event): silentHosts.handle(event, configuration.policy.hostLoss, now: now)
     case .nodeSpeeds(let speeds): self.speeds = speeds
     case .accepted(let seed, let reply, let asker):
       guard let nodes = reply.topology?.table, !members.recognizes(nodes) else { break }
@@ -125,7 +121,7 @@ package struct ClusterTracker: Sendable {
     var actions = publish(input, vacancy: vacancy, &notes)
     logQuorum(input, &notes)
     let keeper = maintenanceKeeper
-    if configuration.isFastFailoverEnabled {
+    if configuration.policy.usesFastFailover {
       if let keeper { readMaintenance(from: keeper) }
       fastFailover.update(input, holds, &silentHosts, &probes, &actions)
     }
@@ -138,7 +134,7 @@ package struct ClusterTracker: Sendable {
     for (address, var probe) in due {
       // Until the slots are known, any node may store the key.
       let mayStoreKey = keeper == nil || keeper?.address == address
-      probe.withMaintenance = configuration.isFastFailoverEnabled && mayStoreKey
+      probe.withMaintenance = configuration.policy.usesFastFailover && mayStoreKey
       actions.append(.probe(address, probe))
     }
     return actions + notes.map { .note($0) }

@@ -91,7 +91,7 @@ struct ShardPublisher {
     answeringSince = runID == nil ? nil : answeringSince ?? input.now
 
     let followers = input.followers(of: shard)
-    if configuration.isFastFailoverEnabled {
+    if configuration.policy.usesFastFailover {
       restartWatch.update(master: master, followers, probes, now: input.now, &notes)
     }
     // Without other replicas the former master counts, as with Sentinel. A node whose shard is
@@ -115,7 +115,8 @@ struct ShardPublisher {
     }
     let isContinuing = wasServing && !isNewGeneration
     let cause =
-      configuration.whenImpossible == .fail ? whyImpossible(master, followers, input, probes) : nil
+      configuration.policy.whenImpossible == .fail
+      ? whyImpossible(master, followers, input, probes) : nil
     impossibleSince = cause == nil ? nil : impossibleSince ?? input.now
     if let address = master.address, input.silentMasters.contains(address) {
       waitOrFail("\(address): \(SilentHosts.reason)", cause, input.now, &notes)

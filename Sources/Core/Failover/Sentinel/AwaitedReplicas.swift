@@ -41,7 +41,7 @@ extension TrackerInput {
 
   /// The replicas whose last probe got no answer. They are probed until they return.
   var unansweringReplicas: [NodeAddress] {
-    guard configuration.hostLoss != nil, nodes.isAnySilent else { return [] }
+    guard configuration.policy.hostLoss != nil, nodes.isAnySilent else { return [] }
     return ReplicaSelection(self).eligible.filter { nodes[$0]?.silentSince != nil }
   }
 

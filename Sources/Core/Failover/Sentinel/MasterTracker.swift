@@ -79,7 +79,7 @@ package struct MasterTracker: Tracker {
   }
 
   private mutating func hostLoss(_ event: HostLossEvent) {
-    silentHosts.handle(event, configuration.hostLoss, now: now)
+    silentHosts.handle(event, configuration.policy.hostLoss, now: now)
     if let detector = silentHosts[election.generation?.address] {
       timeline.masterSilent(since: detector.silentSince)
       if detector.isUndecided(at: now) { sentinels.expireReplicaLists(before: detector.since) }
@@ -162,7 +162,7 @@ package struct MasterTracker: Tracker {
         fastFailover.liveMasterReplaced(at: now)
       }
     }
-    if configuration.repointsReplicas, let failover = before.failover {
+    if configuration.policy.repointsReplicas, let failover = before.failover {
       repointer.failoverAccepted(by: failover.leader, sentAt: now)
     }
     timeline.switched(to: new, decision, stalledAt: publisher.stallLoggedAt, before, &effects)

@@ -37,6 +37,8 @@ package struct TrackerConfiguration: Sendable {
   package var masterName: String
   /// The first sentinels to ask; never dropped.
   package var seeds: [NodeAddress]
+  /// What the tracker does about failovers.
+  package var policy = FailoverPolicy()
   /// The maximum number of monitored sentinels. Seeds count, but are always monitored.
   package var sentinelsMax = 32
   /// The poll interval while everything is healthy.
@@ -49,35 +51,27 @@ package struct TrackerConfiguration: Sendable {
   package var urgentMilliseconds: Int64 = 3000
   /// How long a majority must report a lower epoch, over two polls, before it is accepted.
   package var resetMilliseconds: Int64 = 3000
-  /// What happens to requests while failover is impossible.
-  package var whenImpossible = WhenImpossible.fail
   /// How long failover must be impossible before that is reported.
-  package var impossibleAfterMilliseconds: Int64 = 1500
+  package var impossibleAfterMilliseconds = Self.usualImpossibleAfterMilliseconds
+  /// The default of ``impossibleAfterMilliseconds``.
+  package static let usualImpossibleAfterMilliseconds: Int64 = 1500
   /// At startup, how long to wait for other sentinels after the first reply.
   package var settleMilliseconds: Int64 = 200
   /// After this much silence, a sentinel is tried at the address that others list for it.
   package var movedMilliseconds: Int64 = 30_000
   /// A discovered sentinel that is neither reachable nor listed is forgotten after this time.
   package var forgetMilliseconds: Int64 = 60_000
-  /// Whether a promoted replica is used before a sentinel reports it.
-  package var earlyCutOver = EarlyCutOver.always
-  /// How long such a replica accepts writes without a majority's confirmation. The leader checks
-  /// the replica once a second, and then informs the others.
+  /// How long a promoted replica accepts writes without a majority's confirmation. The leader
+  /// checks the replica once a second, and then informs the others.
   package var provisionalMilliseconds = Self.usualProvisionalMilliseconds
   /// The default of ``provisionalMilliseconds``.
   package static let usualProvisionalMilliseconds: Int64 = 1200
-  /// Whether to trigger a failover when the master is provably dead.
-  package var usesFastFailover = false
   /// This host's extra delay before a fast failover, because all hosts see the same crash.
   package var fastFailoverDelayMilliseconds: Int64 = 0
-  /// Nil unless a master whose host is silent is replaced.
-  package var hostLoss: HostLossTiming?
-  /// Whether replicas are also repointed in a switchover that another client has requested.
-  package var repointsReplicas = false
   /// The master that the previous process last saw.
   package var savedMaster: SeenMaster?
   /// How long requests wait for a master.
-  package var waitMilliseconds: Int64 = 15_000
+  package var waitMilliseconds = FailoverPolicy.defaultWaitMilliseconds
   /// How long to wait for an unreachable leader, even if requests time out sooner. It may still
   /// promote its replica, and writes to the old master would then be lost.
   var leaderTimeoutMilliseconds: Int64 { max(waitMilliseconds, 15_000) }

@@ -51,8 +51,8 @@ package struct SwitchoverFacts: Sendable {
   /// Whether the master allows both `REPLICAOF` and `CLIENT UNPAUSE`.
   package var mayDemote = true
   /// This property and the next come from the caller's own settings.
-  package var areWritesReplicated = true
-  package var avoidsSlowNodes = false
+  package var areWritesReplicated = DurabilityPolicy().mode == .replicated
+  package var avoidsSlowNodes = FailoverPolicy().avoidsSlowNodes
   /// The slow nodes that some daemon's writes might not have waited for.
   package var exemptNodes: Set<NodeAddress> = []
 
@@ -185,7 +185,7 @@ package struct SwitchoverFacts: Sendable {
     guard areWritesReplicated || purpose == .nodeStop else { return nil }
     let problem =
       SwitchoverChecks.linkProblem(
-      of: replica, linkStatus: node.identity.isLinkedToMaster ? "up" : "down")
+        of: replica, linkStatus: node.identity.isLinkedToMaster ? "up" : "down")
       ?? SwitchoverChecks.chainProblem(
         of: node.identity, at: replica.address, among: leader.replicas ?? [],
         master: (address, master.identity))

@@ -28,11 +28,11 @@ package struct ProxyConfiguration: Sendable {
   /// The maximum number of dedicated connections.
   package var dedicatedMax = 64
   /// A separate maximum for blocking commands and subscriptions; 0 counts them with the others.
-  package var blockingMax = 0
+  package var blockingMax = 2048
   /// The name of this host's connections in Redis' `CLIENT LIST`, without spaces.
   package var connectionName = "holdfast"
   /// How long a request may wait for a master.
-  package var waitMilliseconds: Int64 = 15_000
+  package var waitMilliseconds = FailoverPolicy.defaultWaitMilliseconds
   /// How long a link may make no progress before it is abandoned.
   package var commandTimeoutMilliseconds: Int64 = 5_000
   /// How long a link may be idle before it is checked with a `PING`.
@@ -41,17 +41,17 @@ package struct ProxyConfiguration: Sendable {
   /// replies is lost. Otherwise it gets `UNCERTAIN`.
   package var areLostPopsClosed = true
   /// Whether a subscriber that may have missed messages is closed, unless it wants gap notices.
-  package var closesSubscribers = false
+  package var closesSubscribers = true
   /// Whether a read that may have caused the master to hang is retried.
   package var retriesSlowReads = true
   /// Which commands are retried after a lost connection.
-  package var replay = ReplayPolicy.standard
+  package var replay = ReplayPolicy.strict
   /// When a write is acknowledged, unless its connection chooses otherwise.
-  package var durability = Durability.async
+  package var durability = Durability(DurabilityPolicy())
   /// The fewest replicas that the in-sync set must have; nil derives that from each master's view.
-  package var minReplicas: Int?
+  package var minReplicas = DurabilityPolicy().minReplicas
   /// Whether replicated writes carry a stamp, so that a failover does not leave them uncertain.
-  package var isExactlyOnce = false
+  package var isExactlyOnce = DurabilityPolicy().exactlyOnce
   /// Whether a node may skip transactions at a restart, so that a stamp would endanger its write.
   /// The other parts of ``isExactlyOnce`` continue: the guard's time marks and the version check.
   package var areStampsSuspended = false
@@ -63,10 +63,10 @@ package struct ProxyConfiguration: Sendable {
   /// False for a fixed address, where nothing says which replica a failover would promote.
   package var knowsReplicas = true
   /// The times of the write lease; nil turns it off. It cannot change while a worker runs.
-  package var hostLoss: HostLossTiming?
+  package var hostLoss = FailoverPolicy().hostLoss
   /// How long sessions are read from a master after its last confirmation; 0 means forever. It
   /// cannot change while a worker runs.
-  package var sessionLeaseMilliseconds: Int64 = 0
+  package var sessionLeaseMilliseconds: Int64 = 5000
   /// The maximum number of clients.
   package var clientsMax = 10_000
   /// The size limits for requests.
@@ -132,7 +132,7 @@ package struct ProxyConfiguration: Sendable {
   /// The daemon's version, for `INFO` and `HELLO`.
   package var version = productVersion
 
-  /// The defaults.
+  /// The defaults for Sentinel or a cluster.
   package init() {}
 
   /// The longest request, in bytes.

@@ -58,9 +58,7 @@ struct ClusterLoop: ControlLoop {
     // Hosts that saw the same failover must not poll in lockstep.
     settings.tickMilliseconds = Backoff.jittered(Self.stableTickMilliseconds)
     settings.rotationOffset = .random(in: 0 ... .max)
-    settings.isFastFailoverEnabled = configuration.usesFastFailover
-    settings.hostLoss = configuration.hostLoss
-    settings.whenImpossible = configuration.whenImpossible
+    settings.policy = configuration.policy
     settings.maintenanceSlot = HashSlot(key: MasterTracker.maintenanceKey.utf8).index
     tracker = ClusterTracker(configuration: settings)
     availability.update(tracker.overallView, nowMilliseconds: TopologyMonitor.nowMilliseconds)

@@ -29,7 +29,7 @@ struct ClusterNodeWorker {
   ) {
     self.address = address
     self.inbox = inbox
-    checksDisk = configuration.usesFastFailover
+    checksDisk = configuration.policy.usesFastFailover
     usesTLS = configuration.redisTLS != nil
     timeoutMilliseconds = configuration.timings.probeTimeoutMilliseconds
     connection = KeptConnection(

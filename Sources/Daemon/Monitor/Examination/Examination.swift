@@ -92,9 +92,6 @@ extension TopologyMonitor {
     ([forgery] + (needs + sentinelNeeds).map(\.command)).map { ["ACL", "DRYRUN", user] + $0 }
   }
 
-  /// Queries all known sentinels and nodes concurrently.
-  package func examine() async -> DeploymentFacts { await examine(DeploymentFacts()) }
-
   /// Queries all known sentinels and nodes concurrently, and adds the results to `known`, whose
   /// settings decide which permissions are checked.
   package func examine(_ known: DeploymentFacts) async -> DeploymentFacts {
@@ -173,7 +170,7 @@ extension TopologyMonitor {
       let record = try await collector.readSentinel(masterName: name)
       // Report the configured quorum of a restricted sentinel, but only if slow nodes are avoided:
       // otherwise no daemon would restore it.
-      if configuration.avoidsSlowNodes, let record, record.restriction != .lifted {
+      if configuration.policy.avoidsSlowNodes, let record, record.restriction != .lifted {
         collector.server.settings["quorum"] = "\(record.quorum)"
         collector.server.quorumRefusal = nil
       }
@@ -196,7 +193,7 @@ extension TopologyMonitor {
       try await collector.readCommands()
       try await collector.readReplicationLogin(at: others, askAnonymously)
       try await collector.readDenied(of: permissions, isSentinel: false)
-      if known.hostLossMilliseconds == 0, known.kind != .single {
+      if known.failover.hostLoss == nil, known.kind != .single {
         await collector.readDirectClients()
       }
       var report = collector.server

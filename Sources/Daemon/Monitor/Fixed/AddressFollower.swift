@@ -274,7 +274,7 @@ struct AddressFollower {
   ) async throws(ConnectionError) -> (identity: NodeIdentity, uptimeSeconds: Int64) {
     do throws(ConnectionError) {
       let replies = try await connection.ask(
-        NodeIdentity.commands(withMaintenance: configuration.usesFastFailover),
+        NodeIdentity.commands(withMaintenance: configuration.policy.usesFastFailover),
         timeoutMilliseconds: configuration.timings.probeTimeoutMilliseconds)
       let uptime = replies.first?.infoField("uptime_in_seconds").flatMap { Int64($0) }
       return (try NodeIdentity(replies: replies), uptime ?? 0)

@@ -28,7 +28,7 @@ struct HostLossWorkers {
     _ addresses: @autoclosure () -> [NodeAddress?], isUrgent: Bool,
     _ tasks: inout DiscardingTaskGroup
   ) {
-    guard let timing = configuration.hostLoss else { return }
+    guard let timing = configuration.policy.hostLoss else { return }
     let now = TopologyMonitor.nowMilliseconds
     for (address, replica) in replicas where now - replica.usedAt > Self.replicaIdleMilliseconds {
       replica.queries.finish()

@@ -47,7 +47,7 @@ final class NodeSampler: Sendable {
       // avoid.
       let isWanted =
         state.activity.isActive(commandCount: commandCount, at: now) && commandCount > 0
-        || configuration.avoidsSlowNodes || now < state.requestedUntil
+        || configuration.policy.avoidsSlowNodes || now < state.requestedUntil
       let shards = isWanted ? views.map(\.failoverNodes).filter { $0.count > 1 } : []
       state.detector.watch(shards, at: now)
       added = Set(shards.joined()).subtracting(state.sampled)
@@ -103,7 +103,7 @@ final class NodeSampler: Sendable {
       return (old, state.detector.speeds)
     }
     guard old != new else { return }
-    if configuration.avoidsSlowNodes { inbox.post(.nodeSpeeds(new)) }
+    if configuration.policy.avoidsSlowNodes { inbox.post(.nodeSpeeds(new)) }
     for node in old.slow.symmetricDifference(new.slow) {
       configuration.onSlowNode(node, new.slow.contains(node))
     }

@@ -8,7 +8,8 @@ extension TopologyMonitor {
   private static let restrictionRetryMilliseconds: Int64 = 5000
 
   func restrictSickSentinel(following updates: AsyncStream<TrackerStatus>) async {
-    guard configuration.avoidsSlowNodes, case .sentinels(_, let name) = configuration.mode else {
+    guard configuration.policy.avoidsSlowNodes, case .sentinels(_, let name) = configuration.mode
+    else {
       return
     }
     var (decider, retryAt) = (VoteOnlySentinel(), Int64.min)

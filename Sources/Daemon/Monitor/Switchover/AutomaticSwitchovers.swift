@@ -12,7 +12,8 @@ extension TopologyMonitor {
 
   func placeMasters(following updates: AsyncStream<TrackerStatus>) async {
     var placement = MasterPlacement(
-      avoidsSlowMasters: configuration.avoidsSlowNodes, spreadsMasters: configuration.spreadsMasters
+      avoidsSlowMasters: configuration.policy.avoidsSlowNodes,
+      spreadsMasters: configuration.policy.spreadsMasters
     )
     var (failureCount, retryAt) = (0, Int64.min)
     var logged: String?

@@ -11,7 +11,7 @@ extension TopologyMonitor {
   /// - Parameter allowsLag: If nil, lag is allowed unless writes may be confirmed without a slow
   ///   replica.
   package func commandFailover(allowsLag: Bool?) async throws(FailoverRefusal) -> NodeAddress {
-    let isForced = allowsLag ?? !configuration.avoidsSlowNodes
+    let isForced = allowsLag ?? !configuration.policy.avoidsSlowNodes
     var handover = try await prepareHandover(isForced ? .forced : .requested)
     try await handover.check()
     try await start(&handover, by: .max)
@@ -54,8 +54,8 @@ extension TopologyMonitor {
     site.isHostHealthy = purpose != .automatic && !nodeSpeeds.mayBeSick(master)
     var handover = try await SentinelHandover(site, purpose: purpose)
     handover.facts.areWritesReplicated = configuration.areWritesReplicated()
-    handover.facts.avoidsSlowNodes = configuration.avoidsSlowNodes
-    if configuration.avoidsSlowNodes {
+    handover.facts.avoidsSlowNodes = configuration.policy.avoidsSlowNodes
+    if configuration.policy.avoidsSlowNodes {
       handover.facts.exemptNodes = status.avoidedByAnyDaemon(given: nodeSpeeds)
     }
     return handover

@@ -17,11 +17,7 @@ extension DeploymentFacts {
     waitMilliseconds = settings.gateway.proxy.waitMilliseconds
     perUserMax = settings.gateway.proxy.sessions.perUserMax
     drainMilliseconds = settings.drainMilliseconds
-    usesFastFailover = settings.usesFastFailover
-    repointsReplicas = settings.repointsReplicas
-    hasSafeRestarts = settings.hasSafeRestarts
-    avoidsSlowNodes = settings.avoidsSlowNodes
-    hostLossMilliseconds = settings.hostLossMilliseconds
+    failover = settings.failover
     isExactlyOnce = settings.durability.exactlyOnce
     writeRule = settings.durability.writeRule
     isRedisEncrypted = settings.redis.tls.enabled

@@ -31,7 +31,7 @@ extension RunningDaemon {
 
   private func examineRestarts() async -> [DeploymentFacts.Server] {
     guard monitor.status.view.allowsLocks else { return [] }
-    let withHold = !live.current.hasSafeRestarts
+    let withHold = !live.current.failover.hasSafeRestarts
     return await restartChecks.value { await monitor.examineRestarts(withHold: withHold) } ?? []
   }
 

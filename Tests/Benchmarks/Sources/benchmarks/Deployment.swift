@@ -49,26 +49,29 @@ struct Deployment {
   /// The daemon's own parser would add NIO and TLS to this build. A setting that is unknown here
   /// fails the benchmark instead, so that it cannot drift from `holdfast init`.
   private func configuration() throws -> ProxyConfiguration {
-    var configuration = ProxyConfiguration()
+    var configuration = isRecommended ? ProxyConfiguration() : .asynchronous
     if kind == .cluster { configuration.cluster = ClusterOptions(foldsDatabases: false) }
     guard isRecommended else { return configuration }
-    configuration.durability = .replicated(.inSync, timeoutMilliseconds: 15_000)
-    configuration.sessionLeaseMilliseconds = 5000
-    for setting in Feature.recommended(for: kind).flatMap(\.settings) {
+    for setting in Feature.recommended(for: kind).filter({ !$0.isDefault }).flatMap(\.settings) {
       switch setting {
-      case (Feature.fastFailover.key, _), (Feature.repointing.key, _), (Feature.slowNodes.key, _):
-        break  // Only the control plane uses these.
+      case (Feature.slowNodes.key, _): break  // Only the control plane uses it.
       case (Feature.hostLoss.key, let limit):
         configuration.hostLoss = Int64(limit).flatMap { HostLossTiming(limitMilliseconds: $0) }
-      case (Feature.exactlyOnce.key, "true"):
-        configuration.isExactlyOnce = true
       case ("failover.slowReads", "fail"):
         configuration.retriesSlowReads = false
-      case (Feature.durability.key, "replicated"): break
       default:
         throw BenchmarkError(description: "add \(setting.key): \(setting.value) to \(#fileID)")
       }
     }
+    return configuration
+  }
+}
+
+extension ProxyConfiguration {
+  /// Opts out of everything that waits for replicas.
+  static var asynchronous: Self {
+    var configuration = Self()
+    (configuration.durability, configuration.sessionLeaseMilliseconds) = (.async, 0)
     return configuration
   }
 }

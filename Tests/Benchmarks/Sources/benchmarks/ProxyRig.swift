@@ -33,7 +33,7 @@ final class ProxyRig {
     replyBytes = reply.count
     replies = Sample.repeated(reply, count * pipeline)
     expectedBytes = count * pipeline * (answerBytes ?? reply.count)
-    worker = Worker(configuration: ProxyConfiguration())
+    worker = Worker(configuration: .asynchronous)
     worker.masterChanged(
       MasterView(
         generation: 1, address: NodeAddress(host: "127.0.0.1", port: 6379), runID: Self.runID,

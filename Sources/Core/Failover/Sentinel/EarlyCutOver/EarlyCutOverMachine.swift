@@ -99,7 +99,7 @@ struct EarlyCutOverMachine {
   func promotedReplica(_ input: TrackerInput) -> Decision? {
     guard let generation = input.generation, let failover = input.failover, !failover.isContested,
       failover.idleReplyCount < 2, promotion == nil || failover.master == generation.address,
-      input.configuration.earlyCutOver.follows(isForced: failover.isForced),
+      input.configuration.policy.earlyCutOver.follows(isForced: failover.isForced),
       let selection = failover.leadersSelection, selection.replica != generation.address,
       input.sentinels.listsReplica(selection.replica),
       let leader = input.sentinels[failover.leader], leader.id != nil,

@@ -179,7 +179,7 @@ struct Election {
     // Two leaders may have promoted one node each.
     if input.failover?.isContested == true { return false }
     let isForced = input.failover?.isForced ?? false
-    if input.configuration.earlyCutOver.follows(isForced: isForced) { return true }
+    if input.configuration.policy.earlyCutOver.follows(isForced: isForced) { return true }
     // Once a second sentinel knows, all will (`sentinelForceHelloUpdateForMaster`). A dead old
     // master is no reason to switch sooner: without the leader, the others promote another replica.
     return supporters > 1 || supporters == votes.count
@@ -212,7 +212,7 @@ struct Election {
     }
     guard supporters * 2 > input.sentinels.reachableIDs.count else { return nil }
     // Another host may have requested a failover from a sentinel that this host cannot reach.
-    if input.configuration.usesFastFailover, supporters < input.sentinels.knownIDs.count,
+    if input.configuration.policy.usesFastFailover, supporters < input.sentinels.knownIDs.count,
       input.now - restart.since < Self.propagationMilliseconds
     {
       return nil

@@ -48,7 +48,7 @@ struct FastFailover {
   mutating func liveMasterReplaced(at now: Int64) { flapping.record(at: now) }
 
   mutating func probed(_ address: NodeAddress, _ result: NodeRecord.Result, _ input: TrackerInput) {
-    guard input.configuration.usesFastFailover, var generation = input.generation,
+    guard input.configuration.policy.usesFastFailover, var generation = input.generation,
       generation.address == address
     else { return }
     let cause: FailoverConditions.Cause
@@ -161,7 +161,7 @@ struct FastFailover {
     _ detector: inout HostLossDetector, _ input: TrackerInput, _ effects: inout Effects
   ) -> Bool {
     guard let generation = input.generation, requestedGeneration != generation.number,
-      let timing = input.configuration.hostLoss
+      let timing = input.configuration.policy.hostLoss
     else { return false }
     let (now, replicas) = (input.now, ReplicaSelection(input).possible)
     if detector.isUndecided(at: now), input.failover == nil,

@@ -18,7 +18,7 @@ struct RestartWatch {
   }
 
   mutating func update(_ input: TrackerInput, _ effects: inout Effects) {
-    guard input.configuration.usesFastFailover, let current = input.generation else {
+    guard input.configuration.policy.usesFastFailover, let current = input.generation else {
       return
     }
     if input.promotion == nil { confirmed = current }

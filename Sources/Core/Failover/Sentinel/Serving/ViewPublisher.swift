@@ -157,7 +157,8 @@ struct ViewPublisher {
   }
 
   private mutating func waitOrFail(_ reason: String, _ input: TrackerInput) -> MasterView.State {
-    guard input.configuration.whenImpossible == .fail, let cause = whyImpossible(input) else {
+    guard input.configuration.policy.whenImpossible == .fail, let cause = whyImpossible(input)
+    else {
       impossibleSince = nil
       return .waiting(reason: reason)
     }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// When a write is acknowledged.
 package enum Durability: Sendable, Equatable {
@@ -6,6 +7,13 @@ package enum Durability: Sendable, Equatable {
   case async
   /// When these replicas have it. The reply is `UNREPLICATED` if that takes too long.
   case replicated(ReplicaChoice, timeoutMilliseconds: Int64)
+
+  /// What a connection has unless it chooses otherwise.
+  package init(_ policy: DurabilityPolicy) {
+    self =
+      policy.mode == .async
+      ? .async : .replicated(policy.replicas, timeoutMilliseconds: policy.timeoutMilliseconds)
+  }
 
   var isReplicated: Bool {
     switch self {
@@ -22,27 +30,5 @@ package enum Durability: Sendable, Equatable {
   var text: String {
     guard case .replicated(let replicas, let timeout) = self else { return "ASYNC" }
     return "REPLICATED REPLICAS \(replicas.description.uppercased()) TIMEOUT \(timeout)"
-  }
-}
-
-/// The replicas that must have a write.
-package enum ReplicaChoice: Sendable, Equatable, CustomStringConvertible {
-  /// Every replica that a failover may promote.
-  case all
-  /// This many replicas, whichever they are.
-  case count(Int)
-  /// Those that a failover could prefer, and at least `durability.minReplicas`.
-  case inSync
-  /// Those of a fixed address, with a short wait that never fails. See ``ConnectedReplicaWait``.
-  case connected
-
-  /// The value of `durability.replicas`.
-  package var description: String {
-    switch self {
-    case .all: "all"
-    case .count(let count): "\(count)"
-    case .inSync: "in-sync"
-    case .connected: "connected"
-    }
   }
 }

@@ -236,8 +236,8 @@ struct HeldReplies {
       lag.observe(offset: offset, replicas, view, at: now)
     }
     let askedAt = Instant(barrier.asked.milliseconds)
-    // With a session lease, the operator prefers safety to availability, so the probation is not
-    // shortened for held replies.
+    // A shorter probation would let sessions be read from a replaced master, so only a host without
+    // a session lease shortens it for held replies.
     let probation = ReplicaRenewal.probation(within: hasSessionLease ? nil : shortestLeaseWait)
     writeLease?.roundEnded(answer, askedAt: askedAt, view, probation: probation, at: Instant(now))
     let lacksReplica = recordProgress(answer, view)

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 
 /// How far the commands of a link's first entry were parsed, so that no reply parses them again.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// Everything about a reply that its ``ReplyVerdict`` depends on.
 struct ReplyFacts {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 
 /// What happens to the reply to a write.
 enum ReplyVerdict: Equatable {
