@@ -159,7 +159,7 @@ struct NamedSentinels: Sendable {
         sentinel resolve-hostnames yes
         sentinel announce-hostnames yes
         sentinel monitor mymaster redis-a.test \(lab.nodes[0].port) 2
-        sentinel down-after-milliseconds mymaster 500
+        sentinel down-after-milliseconds mymaster \(TopologyOptions.downAfterMillisecondsMin)
         sentinel failover-timeout mymaster 5000
 
         """)

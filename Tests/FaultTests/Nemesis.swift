@@ -28,7 +28,7 @@ struct Nemesis: Sendable {
     let isPatient = random.chance(30)
     let options = TopologyOptions {
       $0.relayed = isRelayed
-      $0.downAfterMilliseconds = isPatient ? 4000 : 1000
+      if isPatient { $0.downAfterMilliseconds = 4000 }
       $0.failoverTimeoutMilliseconds = 4000
     }
     let arguments = random.chance(50) ? setting("failover.fastFailover=true") : []

@@ -170,11 +170,7 @@ struct PartitionTests {
 
   @Test("Cut off from all sentinels during a failover: requests fail with NOMASTER")
   func fromAllSentinels() async throws {
-    // With a timeout of one ping period, Sentinel can also replace the master that it has just
-    // promoted, which leaves no replica for the last write.
-    var options = Self.relayed
-    options.downAfterMilliseconds = 2000
-    try await withLab(options, arguments: setting("failover.waitMilliseconds=4000")) {
+    try await withLab(Self.relayed, arguments: setting("failover.waitMilliseconds=4000")) {
       lab, daemon in
       let old = lab.initialMaster
       let client = try await daemon.connect()

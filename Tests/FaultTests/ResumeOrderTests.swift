@@ -58,7 +58,8 @@ struct ResumeOrderTests {
     }
     struck.mark()
     // Only this sentinel detects the fault, so it wins the election.
-    try await set(["quorum", "1", "down-after-milliseconds", "1000"], at: leader, of: lab)
+    let timeout = "\(TopologyOptions.downAfterMillisecondsMin)"
+    try await set(["quorum", "1", "down-after-milliseconds", timeout], at: leader, of: lab)
     // It selects only replicas whose INFO is less than five ping periods old.
     try await setPingPeriod(20_000, at: leader)
   }

@@ -152,7 +152,8 @@ struct SentinelReconfigurationTests {
   }
 
   private static func monitor(
-    _ master: Node, by sentinels: [Node], downAfterMilliseconds: Int = 500
+    _ master: Node, by sentinels: [Node],
+    downAfterMilliseconds: Int = TopologyOptions.downAfterMillisecondsMin
   ) async throws {
     for sentinel in sentinels {
       let reply = try await sentinel.query(

@@ -10,11 +10,8 @@ import Testing
 struct StormTests {
   // Long enough for a promotion to be noticed by INFO once a second on a busy machine: a leader
   // that gives up starts over after twice that time.
-  private static let options = TopologyOptions {
+  private static let options = TopologyOptions.quickToFailOver {
     $0.failoverTimeoutMilliseconds = 3000
-    // Nor is a master taken for down that has just been promoted: its first answers are late on a
-    // busy machine.
-    $0.downAfterMilliseconds = 1000
   }
 
   @Test("A switchover, a crash and a freeze in a row cause no error or unexpected loss")

@@ -6,7 +6,7 @@ extension TopologyOptions {
   /// For tests of Sentinel's own failover. The timeout leaves no time for a fast failover.
   static func quickToFailOver(_ change: (inout Self) -> Void = { _ in }) -> Self {
     Self {
-      $0.downAfterMilliseconds = 1000
+      $0.downAfterMilliseconds = downAfterMillisecondsMin
       change(&$0)
     }
   }

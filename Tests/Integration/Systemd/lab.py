@@ -10,7 +10,8 @@ from topology import HOST, MASTER_NAME, wait_until
 
 NODE_PORTS = (6379, 6380, 6381)
 SENTINEL_PORTS = (26379, 26380, 26381)
-DOWN_AFTER_MILLISECONDS = 1000
+# With less, a sentinel can replace the master that it has just promoted.
+DOWN_AFTER_MILLISECONDS = 2000
 
 
 class Lab:

@@ -25,15 +25,20 @@ package struct TLSFiles: Sendable {
 
 /// The size and the settings of a topology.
 package struct TopologyOptions: Sendable {
+  /// A sentinel reconnects to a node only once a second, and a promotion closes its connections.
+  /// With a timeout near that second, it can replace the master that it has just promoted.
+  package static let downAfterMillisecondsMin = 2000
+
   /// The number of replicas.
   package var replicas = 2
   /// The number of sentinels, which may be 0.
   package var sentinels = 3
   /// How many sentinels must agree that the master is down.
   package var quorum = 2
-  /// Sentinel's `down-after-milliseconds`. With less, a busy machine causes failovers of healthy
-  /// masters.
-  package var downAfterMilliseconds = 1000
+  /// Sentinel's `down-after-milliseconds`.
+  package var downAfterMilliseconds = Self.downAfterMillisecondsMin {
+    didSet { precondition(downAfterMilliseconds >= Self.downAfterMillisecondsMin) }
+  }
   /// Sentinel's `failover-timeout`.
   package var failoverTimeoutMilliseconds = 5000
   /// Whether ``Topology/waitUntilAgreed(timeoutMilliseconds:)`` leaves Sentinel's timers unchanged.
