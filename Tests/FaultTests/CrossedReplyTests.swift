@@ -36,7 +36,7 @@ struct CrossedReplyTests {
           var seeds = SeededGenerator(seed: seed)
           for worker in 0..<24 {
             let workerSeed = seeds.next()
-            tasks.addTask {
+            tasks.addWatchedTask {
               try await LabThread.run {
                 try Self.work(
                   worker, rounds, daemon.endpoint, judge, isCut: isCut, seed: workerSeed)

@@ -44,23 +44,26 @@ struct FaultTestTrait: SuiteTrait, TestTrait, TestScoping {
   ) async throws -> Bool {
     let logs = LabLogs()
     let stallsBefore = stallCount()
-    let failures = Mutex((excused: 0, recorded: 0))
+    let failures = Mutex<[(text: String, isExcused: Bool)]>([])
     let filter = IssueHandlingTrait.filterIssues { issue in
       let isExcused = mayRerun && issue.error is MissedDeadline && stallCount() != stallsBefore
-      failures.withLock { if isExcused { $0.excused += 1 } else { $0.recorded += 1 } }
+      failures.withLock { $0.append(("\(issue)", isExcused)) }
       return !isExcused
+    }
+    // Swift Testing's own lines go to standard error too, so they cannot split this report.
+    defer {
+      let texts = failures.withLock { $0.map(\.text) }
+      if !texts.isEmpty, !logs.all.isEmpty { log(logs.keep(testName: test.name, failures: texts)) }
     }
     do {
       try await filter.provideScope(for: test, testCase: testCase) {
         try await LabLogs.$current.withValue(logs, operation: function)
       }
     } catch {
-      logs.report(testName: test.name)
+      failures.withLock { $0.append(("Caught error: \(error)", false)) }
       throw error
     }
-    let (excused, recorded) = failures.withLock { $0 }
-    if excused + recorded > 0 { logs.report(testName: test.name) }
-    return excused > 0 && recorded == 0
+    return failures.withLock { !$0.isEmpty && $0.allSatisfy(\.isExcused) }
   }
 
   /// `Tests/run` reads these lines. Swift Testing's own durations include the wait for a slot.
@@ -89,5 +92,20 @@ func expectInTime(
 ) {
   if !condition {
     Issue.record(MissedDeadline(description: message()), sourceLocation: sourceLocation)
+  }
+}
+
+extension ThrowingTaskGroup<Void, any Error> {
+  /// Adds a task whose error fails the test immediately. A group reports only one error, and that
+  /// is often just a consequence, such as the test's timeout after its load has stopped.
+  mutating func addWatchedTask(_ operation: @escaping @Sendable () async throws -> Void) {
+    addTask {
+      do {
+        try await operation()
+      } catch  where !Task.isCancelled {
+        Issue.record(error)
+        throw error
+      }
+    }
   }
 }

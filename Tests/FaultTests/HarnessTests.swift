@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Foundation
 import RedisLab
 import Synchronization
 import TestSupport
@@ -97,6 +98,36 @@ struct HarnessTests {
       }
     }
     #expect(machine.attempts == 1)
+  }
+
+  @Test("A task's error is kept although the test throws another one")
+  func errorOfATask() async throws {
+    let recorded = try await Self.issues {
+      _ = try? await withThrowingTaskGroup(of: Void.self) { tasks in
+        tasks.addWatchedTask { throw LabError.failed("the cause") }
+        _ = await tasks.nextResult()
+        throw LabError.timeout("a consequence")
+      }
+    }
+    #expect(recorded.map { "\($0)".contains("the cause") } == [true])
+  }
+
+  @Test("A thrown error is saved beside the logs")
+  func errorBesideLogs() async throws {
+    let reports = Held<[String]>([])
+    let trait = FaultTestTrait(log: { reports.value.append($0) })
+    let test = try #require(Test.current)
+    await #expect(throws: LabError.self) {
+      try await trait.provideScope(for: test, testCase: .current) {
+        try await withFixed { _, _ in throw LabError.failed("the cause") }
+      }
+    }
+    let words = reports.value.flatMap { $0.split(whereSeparator: \.isWhitespace) }
+    let directory = try #require(words.first { $0.hasPrefix(".build/fault-logs/") }).dropLast()
+    defer { try? FileManager.default.removeItem(atPath: String(directory)) }
+    #expect(
+      try String(contentsOfFile: directory + "/failures.txt", encoding: .utf8).contains("the cause")
+    )
   }
 
   @Test("A stall while the test is queued excuses nothing")

@@ -34,7 +34,7 @@ final class JobQueue: Sendable {
     let queue = JobQueue(key: key)
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       for isProducer in [true, true, false] {
-        tasks.addTask { try await queue.work(on: daemon, isProducer: isProducer) }
+        tasks.addWatchedTask { try await queue.work(on: daemon, isProducer: isProducer) }
       }
       defer { queue.stop.set() }
       try await queue.waitForProgress()

@@ -47,8 +47,9 @@ final class Load: Sendable {
       try await body(load)
       try await load.waitForProgress()
     } catch {
-      _ = try? await load.stop()
-      throw error
+      // A worker that has failed is the usual cause of a timeout here.
+      let errors = (try? await load.stop())?.errors ?? []
+      throw errors.isEmpty ? error : LabError.failed("\(error); the load saw \(errors.prefix(5))")
     }
     return try await load.stop()
   }

@@ -67,9 +67,9 @@ struct Nemesis: Sendable {
       result = .failure(error)
     }
     isOver.set()
-    try await shaking
     var histories: [History] = []
     for load in loads { histories.append(try await load.stop()) }
+    do { try await shaking } catch { Issue.record(error) }
     try result.get()
     let master = try await lab.masterAgreed(with: steady)
     try await shaken.waitUntilServing(master)

@@ -134,7 +134,7 @@ struct SelfRecoveryTests {
         for process in all { process.killNow() }
         try await Task.sleep(for: .seconds(4))
         try await withThrowingTaskGroup(of: Void.self) { group in
-          for process in all { group.addTask { try await process.restart() } }
+          for process in all { group.addWatchedTask { try await process.restart() } }
           try await group.waitForAll()
         }
         try await load.waitForProgress()

@@ -102,11 +102,17 @@ private final class Storm: Sendable {
   func run() async throws {
     guard let id = try await begin() else { return }
     try await withThrowingTaskGroup(of: Void.self) { group in
-      for index in 0..<4 { group.addTask { for _ in 1...2 { try await self.add(index, id) } } }
-      group.addTask { try await self.regenerate(4, id, []) }
-      group.addTask { try await self.regenerate(5, id, ["USER", self.user, "LOGIN"]) }
-      group.addTask { _ = try await self.call(6, ["SESSION.TOUCH", id, "ABSOLUTE", "9000"]) }
-      group.addTask { _ = try await self.call(7, ["SESSION.LOGOUTALL", self.user, "EXCEPT", id]) }
+      for index in 0..<4 {
+        group.addWatchedTask { for _ in 1...2 { try await self.add(index, id) } }
+      }
+      group.addWatchedTask { try await self.regenerate(4, id, []) }
+      group.addWatchedTask { try await self.regenerate(5, id, ["USER", self.user, "LOGIN"]) }
+      group.addWatchedTask {
+        _ = try await self.call(6, ["SESSION.TOUCH", id, "ABSOLUTE", "9000"])
+      }
+      group.addWatchedTask {
+        _ = try await self.call(7, ["SESSION.LOGOUTALL", self.user, "EXCEPT", id])
+      }
       try await group.waitForAll()
     }
     let found = try await insist(1, ["SESSION.GET", id])

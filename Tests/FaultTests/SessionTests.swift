@@ -71,7 +71,7 @@ struct SessionTests {
   ) async throws {
     try await withThrowingTaskGroup(of: Void.self) { group in
       for index in 0..<count {
-        group.addTask { try await body(index, try await SessionClient.connect(daemon)) }
+        group.addWatchedTask { try await body(index, try await SessionClient.connect(daemon)) }
       }
       try await group.waitForAll()
     }
@@ -335,7 +335,7 @@ struct SessionTests {
             try await client.client.send(["SESSION.LOCK", locked, "WAIT", "60000"])
             // Its command is taken before the next one's.
             _ = try await daemon.info()
-            group.addTask {
+            group.addWatchedTask {
               let reply = try await client.client.receive()
               served.append(number)
               let token = try #require(reply.elements?.first?.text, "\(reply)")

@@ -57,7 +57,7 @@ struct EventOperator: Sendable {
     if scenario.hasPauseLimit { try await setFailureTimeout(Self.longTimeoutMilliseconds) }
     for step in event.steps {
       try await withThrowingTaskGroup(of: Void.self) { tasks in
-        for node in nodes { tasks.addTask { try await perform(step, on: node, replicas) } }
+        for node in nodes { tasks.addWatchedTask { try await perform(step, on: node, replicas) } }
         try await tasks.waitForAll()
       }
     }

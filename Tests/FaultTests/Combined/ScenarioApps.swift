@@ -28,9 +28,9 @@ final class ScenarioApps: Sendable {
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       defer { isStopping.set() }
       for app in run.withLock({ $0.traffic.apps.indices }) {
-        tasks.addTask { try await LabThread.run { try self.runApp(app) } }
+        tasks.addWatchedTask { try await LabThread.run { try self.runApp(app) } }
       }
-      tasks.addTask { try await self.sampleStatus() }
+      tasks.addWatchedTask { try await self.sampleStatus() }
       try await body()
       isStopping.set()
       try await tasks.waitForAll()

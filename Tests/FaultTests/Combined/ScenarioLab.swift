@@ -52,7 +52,7 @@ struct ScenarioLab: Sendable {
     for fault in faults { targets.append(try await servers.nodes(of: fault.shard)) }
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       for (fault, target) in zip(faults, targets) {
-        tasks.addTask {
+        tasks.addWatchedTask {
           try await Task.sleep(for: .milliseconds(fault.delayMilliseconds))
           if fault.kind == .killMaster {
             apps.run.withLock { $0.rounds[index].masterKilled = apps.now }

@@ -18,7 +18,9 @@ private final class SharedKeyLoad: Sendable {
     let clients = daemons.flatMap { daemon in keys.map { (daemon: daemon, key: $0) } }
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       for (number, client) in clients.enumerated() {
-        tasks.addTask { try await load.write(client.key, through: client.daemon, as: number) }
+        tasks.addWatchedTask {
+          try await load.write(client.key, through: client.daemon, as: number)
+        }
       }
       defer { load.stop.set() }
       // The replicas then also have each daemon's registration, which its stamps need.
