@@ -15,7 +15,11 @@ import Testing
       var browser = try Browser(store)
       try await browser.request { try await $0.setValue(1, forKey: "gone") }
       let sessions = (0..<64).map { _ in browser.session() }
-      for session in sessions { #expect(try await session.keys() == ["gone"]) }
+      // One after another, each read would wait for the turn of the previous one to expire.
+      try await withThrowingTaskGroup(of: [String].self) { reads in
+        for session in sessions { reads.addTask { try await session.keys() } }
+        for try await keys in reads { #expect(keys == ["gone"]) }
+      }
       try await browser.request { try await $0.removeValue(forKey: "gone") }
       try await withThrowingTaskGroup(of: Void.self) { tasks in
         for (number, session) in sessions.enumerated() {
