@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ProxyTestKit
 import RESP
+import TestSupport
 import Testing
 
 @testable import Proxy
@@ -9,10 +10,10 @@ import Testing
 @Suite struct SharedConnectionTests {
   private static let large = String(repeating: "x", count: 1_100_000)
 
-  @Test func oversizedReplyBreaksTheSharedConnectionOnce() {
+  @Test(arguments: [false, true]) func oversizedReplyBreaksTheSharedConnectionOnce(isAsync: Bool) {
     let master = FakeMaster()
     master.fault = { line, _ in line == "GET large" ? .dropAfter : nil }
-    let rig = Rig.serving(master)
+    let rig = Rig.serving(master) { if isAsync { $0.durability = .async } }
     let (reader, greedy, counter) = (rig.connect(), rig.connect(), rig.connect())
     rig.push(reader, "GET small")
     rig.push(greedy, "GET large")
@@ -26,9 +27,31 @@ import Testing
       #expect(greedy.replies().errorCodes == ["-UNCERTAIN"])
     }
     #expect(reader.replies() == ["nil"])
-    // Only the first INCR shared a connection with the read.
-    #expect(counter.replies().errorCodes == ["-UNCERTAIN"] + (1...79).map { ":\($0)" })
+    // Only an asynchronous INCR shares a connection with the read, and only the first one.
+    let expected = (isAsync ? ["-UNCERTAIN"] : []) + (1...80).map { ":\($0)" }
+    #expect(counter.replies().errorCodes == Array(expected.prefix(80)))
     rig.expectNothingHeld()
+  }
+
+  @Test(arguments: [false, true]) func aWriteThatBreaksEveryConnectionFailsAlone(isCluster: Bool) {
+    for seed in TestRun.seeds(1...12, exploring: 500) {
+      var random = SimulationRandom(state: seed)
+      let links = random.number(1...2)
+      let shard = StampedShard(isCluster: isCluster) { $0.linksPerGroup = links }
+      let (rig, master) = (shard.rig, shard.master.server)
+      master.fault = { line, _ in line.hasSuffix(" broken") ? .dropBefore : nil }
+      let clients = (0..<random.number(2...12)).map { _ in rig.connect() }
+      let breaker = random.pick(clients)
+      rig.send(breaker, "SET warm 1")
+      let before = rig.connectCount
+      for client in clients { rig.push(client, client === breaker ? "SET k broken" : "SET n 1") }
+      #expect(shard.replies(to: breaker) == ["-UNCERTAIN"], "HOLDFAST_SEED=\(seed)")
+      let others = clients.flatMap { $0.replies() }
+      #expect(others == Array(repeating: "+OK", count: clients.count - 1), "HOLDFAST_SEED=\(seed)")
+      #expect(master.store.changes["n"] == others.count, "HOLDFAST_SEED=\(seed)")
+      #expect(rig.connectCount - before <= 6, "HOLDFAST_SEED=\(seed)")
+      rig.expectNothingHeld()
+    }
   }
 
   @Test(arguments: [(64 << 20, "-ERR"), (200_000, "-TOOBIG")])
@@ -63,7 +86,7 @@ import Testing
     let replies = rig.send(client, "MULTI", "SET a \(Self.large)", "EXEC", "SET a \(Self.large)")
     #expect(replies.errorCodes == ["+OK", "-TOOBIG", "-EXECABORT", "-TOOBIG"])
     #expect(replies.last?.contains(setting) == true)
-    #expect(master.store.values.count == 0)
+    #expect(master.store.appValues.count == 0)
     rig.expectNothingHeld()
   }
 

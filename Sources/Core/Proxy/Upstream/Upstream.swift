@@ -173,7 +173,9 @@ final class Upstream: WorkerComponent {
   func resumeRequests() {
     resolveLostAttempts()
     wakeMasterWaiters()
-    for link in pool.all where link.isReady { retries.resendDue(link) }
+    for link in pool.all {
+      if link.isReady { retries.resendDue(link) } else { retries.retrySuspects(link) }
+    }
     delegate?.availabilityChanged()
   }
 

@@ -21,6 +21,8 @@ struct Stamps: UpstreamComponent {
     /// False if Redis has refused every registration, as it does before version 7.0.
     var isSupported: Bool { hasRegistered || !isRefusalLogged }
 
+    var isLookingUp: Bool { requests.values.contains(where: \.isLookup) }
+
     mutating func connectionLost(_ link: LinkID) {
       if !requests.isEmpty { requests = requests.filter { $0.value.link != link } }
     }
@@ -63,7 +65,7 @@ struct Stamps: UpstreamComponent {
 
   /// Keeps a writer registered in the link's database.
   func maintain(on link: Link) {
-    guard configuration.isExactlyOnce, isUsable(link), !upstream.isFenced,
+    guard configuration.isExactlyOnce, link.isReady, isUsable(link), !upstream.isFenced,
       let key = upstream.stampState.keys.first,
       configuration.durability != .async || upstream.held.replicatedClients > 0
     else { return }
@@ -120,8 +122,9 @@ struct Stamps: UpstreamComponent {
     upstream.resumeRequests()
   }
 
+  /// A link that is reserved for suspects is usable, because their retries wait for lookups.
   private func isUsable(_ link: Link) -> Bool {
-    link.isShared && link.isReady && !link.isForWrites && upstream.view.isServing
+    link.isShared && link.state == .ready && !link.isForWrites && upstream.view.isServing
       && link.generation == upstream.view.generation
   }
 

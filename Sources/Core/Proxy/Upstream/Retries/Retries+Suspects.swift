@@ -12,7 +12,9 @@ extension Retries {
   func retrySuspects(_ link: Link) {
     guard let generation = link.isolatedGeneration, link.state == .ready else { return }
     while generation == upstream.view.generation, upstream.view.isServing {
-      guard link.queue.isEmpty else { return }
+      // A stamped write is retried only after its lookup, and must be isolated then too.
+      resolveAttempts()
+      guard link.queue.isEmpty, !upstream.stampState.isLookingUp else { return }
       let commands = takeNextSuspects(link)
       if commands.isEmpty { break }
       for command in commands { resend(command, on: link) }
