@@ -195,7 +195,8 @@ final class RedisFuzz {
 @Suite struct RedisFuzzTests {
   @Test func noRedisReplyCrashesDaemon() async {
     let regressions: [UInt64] = [
-      226_248_278_270_247  // A command counter fell below zero, and the next command trapped.
+      1,  // A client that left during a change and a wait for its turn was never removed.
+      226_248_278_270_247,  // A command counter fell below zero, and the next command trapped.
     ]
     let required = [
       "reply delivered", "command retried", "UNCERTAIN", "NOMASTER", "failover followed",

@@ -41,11 +41,9 @@ enum ScriptReplies {
       LockScript.release, IndexScan.script,
       SessionScript.current, RegenerationScript.claim, RegenerationScript.release,
       UserScript.markAgain, KeyScript.stringLifetime, RevocationScript.announce,
+      SessionScript.write, SessionScript.writeAndUnlock, SessionScript.setAndUnlock,
+      SessionScript.rekey, TurnScript.change, KeyScript.mark,
     ].map { ($0.digest, $0) })
-
-  /// As the scripts are loaded, so they are named.
-  static let digests = Dictionary(
-    uniqueKeysWithValues: scripts.values.map { ($0.source, $0.digest) })
 
   /// Each form: a word, then `i` an integer, `s` a text, `n` nothing, `I` several integers, `E`
   /// entries of an index, `J` a JSON object, `M` the sealed successor.
@@ -92,6 +90,9 @@ enum ScriptReplies {
     "move": ["OK i"],
     "layout": ["OK braces", "OK former", "OK s"],
     "lock": ["OK i s i i", "OK i s i i", "OK i", "NONE i i", "MORE lock:session:a i", "MORE s n"],
+    "write": ["CONFLICT"],
+    "rekey": ["OK i"],
+    "turn": ["OK i s i i i"],
     "extend": ["OK i", "MORE lock:session:a n"],
   ]
 
@@ -100,7 +101,8 @@ enum ScriptReplies {
     to command: [String], odd: Double, _ random: inout SimulationRandom
   ) -> RESPValue? {
     guard command.count > 3, let script = scripts[command[1].lowercased()] else { return nil }
-    if ["visit", "activate", "lifetime", "stringlifetime"].contains(script.name) {
+    let isWritten = script.name == "write" && random.chance(70)
+    if isWritten || ["visit", "activate", "lifetime", "stringlifetime"].contains(script.name) {
       return .integer(random.chance(odd) ? random.integer(odd: odd) : 1)
     }
     let forms = forms[script.name] ?? ["OK"]

@@ -189,9 +189,7 @@ final class SessionRunner: WorkerComponent {
   ///
   /// - Parameter refusal: An error to pass to the calls that have not been sent.
   func resumeWaiting(refusal: String? = nil) {
-    for id in backlog.takeDeparted(where: { clients[$0]?.sessionRuns.isEmpty ?? true }) {
-      forget(id)
-    }
+    for id in backlog.takeDeparted(where: hasFinished) { forget(id) }
     runOwnWork()
     clusterCalls?.watchEpochShard(backlog.context.keys)
     if let read = clusterCalls?.epochRefresh(backlog.context.keys) {
@@ -276,6 +274,12 @@ final class SessionRunner: WorkerComponent {
     context.silence(client)
     backlog.noteDeparted(client.id)
     return true
+  }
+
+  /// The host drops a disconnected client's waits for locks and turns, and never answers them.
+  private func hasFinished(_ id: ClientID) -> Bool {
+    clients[id]?.sessionRuns.all.allSatisfy { if case .host = $0.wait { true } else { false } }
+      ?? true
   }
 
   private func forget(_ id: ClientID) {
