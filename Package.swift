@@ -207,6 +207,8 @@ let testSupport = modules(
         "Doctor", "RESP", "RedisLab", "Wording",
         .product(name: "ArgumentParser", package: "swift-argument-parser"),
       ]),
+    // The version of Lua that Redis embeds. The combined simulator runs the real scripts in it.
+    .systemLibrary(name: "CLua", providers: [.apt(["liblua5.1-0-dev"])]),
     // A worker with in-memory I/O.
     .target(
       name: "ProxyTestKit", dependencies: ["Failover", "Proxy", "RESP", "Sessions", "TestSupport"]),
@@ -214,6 +216,12 @@ let testSupport = modules(
     .target(
       name: "Scenarios",
       dependencies: ["Doctor", "Gateway", "Proxy", "RESP", "Sessions", "Settings", "TestSupport"]),
+    // Simulated servers and networks around the real daemon. As a test target it sees internal names.
+    .testTarget(
+      name: "Simulators",
+      dependencies: [
+        "CLua", "Failover", "Proxy", "ProxyTestKit", "RESP", "Scenarios", "Sessions", "TestSupport",
+      ]),
     // Access to the project's files, temporary directories and seeded randomness.
     .target(name: "TestSupport", dependencies: ["RedisLab"]),
   ])
@@ -288,7 +296,7 @@ let package = Package(
       name: "ProxyTests",
       dependencies: [
         "Failover", "Proxy", "ProxyTestKit", "RedisLab", "RESP", "Scenarios", "Sessions",
-        "TestSupport", .product(name: "Histogram", package: "hdrhistogram-swift"),
+        "Simulators", "TestSupport", .product(name: "Histogram", package: "hdrhistogram-swift"),
       ],
       exclude: ["Fixtures"],
       swiftSettings: strict),
@@ -354,4 +362,12 @@ let package = Package(
 // compiling a target only by leaving it out of the package.
 if let omitted = Context.environment["BUILD_OMITTED_TARGETS"]?.split(separator: " ") {
   package.targets.removeAll { omitted.contains($0.name[...]) }
+}
+
+// CI optimizes the targets in which the simulators spend their time. They keep every assertion of a
+// debug build, including the standard library's bounds checks and the checks of exclusive access.
+if let optimized = Context.environment["BUILD_OPTIMIZED_TARGETS"]?.split(separator: " ") {
+  for target in package.targets where optimized.contains(target.name[...]) {
+    target.swiftSettings?.append(.unsafeFlags(["-Osize", "-assert-config", "Debug"]))
+  }
 }

@@ -5,6 +5,7 @@ import Testing
 
 @testable import Failover
 @testable import Proxy
+@testable import Simulators
 
 /// Without settings, the replicas that a write waits for follow from the deployment.
 @Suite struct DerivedDurabilityTests {

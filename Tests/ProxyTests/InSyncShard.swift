@@ -4,6 +4,7 @@ import Testing
 
 @testable import Failover
 @testable import Proxy
+@testable import Simulators
 
 /// A master whose replicas are identified by their ports.
 final class InSyncShard {

@@ -5,6 +5,7 @@ import Testing
 
 @testable import Failover
 @testable import Proxy
+@testable import Simulators
 
 /// When writes wait, fail or continue with `durability.replicas: in-sync`.
 @Suite struct InSyncWriteTests {

@@ -3,6 +3,8 @@ import ProxyTestKit
 import TestSupport
 import Testing
 
+@testable import Simulators
+
 @Suite struct Simulator {
   private static let outcomes = [
     "INCR acknowledged", "BLPOP answered", "transaction committed", "command retried", "UNCERTAIN",

@@ -4,6 +4,7 @@ import Testing
 
 @testable import Failover
 @testable import Proxy
+@testable import Simulators
 
 /// When the write lease holds replies, and what renews it. It lasts 400 ms here.
 @Suite struct WriteLeaseTests {

@@ -54,6 +54,8 @@ client_app_build() { quick_build --scratch-path "$client_app_builds" --disable-b
 # The build that the demo and the tests share. It indexes Swift sources, because SwiftPM discovers tests that way.
 debug_build() {
   local products header_flags
+  # This takes longer to compile, and saves more than that in a run of all the simulators.
+  [ "${CI:-}" != true ] || local -x BUILD_OPTIMIZED_TARGETS='Failover Proxy ProxyTestKit RESP Scenarios Simulators'
   products=$(swiftpm swift build --show-bin-path) || return
   precompile_headers "${project:?}/.build" -O0
   quick_build "${header_flags[@]}" -Xswiftc -index-ignore-system-modules \

@@ -9,6 +9,9 @@ say() { printf '%s\n' "== $*"; }
 # What the build needs.
 build_packages=(libssl-dev libsystemd-dev libyaml-dev pkg-config zlib1g-dev)
 
+# The combined simulator runs the session scripts in Lua.
+simulator_packages=(liblua5.1-0-dev)
+
 # And a Redis to talk to. redis-tools holds the server program and starts no service.
 base_packages=(redis-tools "${build_packages[@]}")
 

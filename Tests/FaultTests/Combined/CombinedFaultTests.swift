@@ -98,9 +98,15 @@ struct CombinedFaultTests {
 
   private func check(_ scenario: Scenario) async throws {
     let run = try await run(scenario)
-    for finding in run.findings.examples {
+    for (finding, fault) in run.explainedFindings {
       let text = "\(run.summary)\n\(finding.text)"
-      if finding.rule.dependsOnTiming { expectInTime(false, text) } else { Issue.record("\(text)") }
+      if let fault {
+        withKnownIssue("\(fault)") { Issue.record("\(text)") }
+      } else if finding.rule.dependsOnTiming {
+        expectInTime(false, text)
+      } else {
+        Issue.record("\(text)")
+      }
     }
     let coverage = run.coverage
     let outcomes = [

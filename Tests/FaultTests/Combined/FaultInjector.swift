@@ -50,6 +50,7 @@ final class FaultInjector: Sendable {
           + self.cuts(relays(of: peer), from: master.source)
       }
       try await hold(cuts, for: fault)
+    case .isolateReplica: throw LabError.failed("no host can leave the loopback network")
     case .cutHost: try await hold(cuts([master.relay], from: Topology.clientSource), for: fault)
     case .lagReplica: try await hold(cuts([master.relay], from: node.source), for: fault)
     // The other faults of the round can make the following ones fail.

@@ -49,7 +49,7 @@ final class ScenarioApps: Sendable {
         run.withLock { $0.traffic.connectionClosed(of: app, at: now) }
         client = try BlockingClient(daemon.endpoint)
       }
-      usleep(UInt32(role.pauseMilliseconds) * 1000)
+      usleep(UInt32(run.withLock { $0.traffic.pauseMilliseconds(of: app) }) * 1000)
     }
   }
 

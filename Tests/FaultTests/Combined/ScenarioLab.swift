@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import RESP
 import RedisLab
 import Scenarios
@@ -105,14 +106,15 @@ struct ScenarioLab: Sendable {
 extension Scenario.Settings {
   fileprivate var daemonArguments: [String] {
     var arguments = setting(
-      "failover.waitMilliseconds=\(waitMilliseconds)", "failover.fastFailover=\(usesFastFailover)",
-      "failover.avoidSlowNodes=\(avoidsSlowNodes)",
-      "failover.repointReplicas=\(repointsReplicas)",
+      "failover.waitMilliseconds=\(waitMilliseconds)",
+      "failover.fastFailover=\(policy.usesFastFailover)",
+      "failover.avoidSlowNodes=\(policy.avoidsSlowNodes)",
+      "failover.repointReplicas=\(policy.repointsReplicas)",
       "durability.exactlyOnce=\(isExactlyOnce)",
       "failover.slowReads=\(retriesSlowReads ? "retry" : "fail")",
       "failover.onLostSubscription=\(closesSubscribers ? "close" : "restore")",
       "failover.sessionLeaseMilliseconds=\(sessionLeaseMilliseconds)",
-      "failover.hostLossMilliseconds=\(hostLossMilliseconds)")
+      "failover.hostLossMilliseconds=\(policy.hostLossMilliseconds)")
     // The timeout outlasts the stalls of a busy machine that are too short to cause a rerun.
     arguments += setting(
       "replay=\(replay)",

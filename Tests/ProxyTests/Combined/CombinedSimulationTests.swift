@@ -4,6 +4,8 @@ import Scenarios
 import TestSupport
 import Testing
 
+@testable import Simulators
+
 /// Events and overlapping faults, in simulated time. A seed repeats a run exactly.
 @Suite struct CombinedSimulationTests {
   // MARK: The recommended setup
@@ -30,7 +32,7 @@ import Testing
   func recommended(mode: Scenario.Mode) async {
     for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 24 : 2)), exploring: 500) {
       await Task.yield()
-      _ = simulate(Scenario(seed: seed, mode: mode))
+      _ = simulate(Scenario(seed: seed, mode: mode, variesLayout: true))
     }
   }
 
@@ -38,15 +40,32 @@ import Testing
   func defaults(mode: Scenario.Mode) async {
     for seed in TestRun.seeds(Array(1...(TestRun.isFull ? 66 : 11)), exploring: 500) {
       await Task.yield()
-      _ = simulate(Scenario(seed: seed, mode: mode, setup: .defaults))
+      _ = simulate(Scenario(seed: seed, mode: mode, setup: .defaults, variesLayout: true))
     }
+  }
+
+  @Test(arguments: [Scenario.Mode.sentinel, .cluster])
+  func singleFaults(mode: Scenario.Mode) async {
+    // The first seeds that reach the known faults, and that cut off a replica.
+    let revealing: [UInt64] = mode == .sentinel ? [29, 150, 219] : [3, 17, 71]
+    let fixed: [UInt64] = Array(1...(TestRun.isFull ? 100 : 8))
+    var coverage = Coverage()
+    for seed in TestRun.seeds(fixed, regressions: revealing, exploring: 1000) {
+      await Task.yield()
+      coverage += simulate(
+        Scenario(seed: seed, mode: mode, setup: .singleFaults, variesLayout: true))
+    }
+    coverage.expectReached(
+      KnownFault.allCases.filter { mode == .sentinel || $0 != .minorityQuorum }
+        .map { "\($0): \($0.symptom)" } + ["fault isolateReplica"],
+      by: "single faults (\(mode))")
   }
 
   // MARK: Combined opt-outs
 
   @Test func sentinel() async {
     await simulate(
-      .sentinel, seeds: [2, 5, 7, 9, 10, 11])
+      .sentinel, seeds: [2, 4, 5, 7, 9, 10, 11])
   }
 
   @Test func cluster() async {
@@ -61,7 +80,8 @@ import Testing
     let fixed: [UInt64] = Array(1...(TestRun.isFull ? 24 : 1))
     for seed in TestRun.seeds(fixed, regressions: isolated, exploring: 500) {
       await Task.yield()
-      _ = simulate(Scenario(seed: seed, mode: mode, setup: .drawn(usesInSyncSet: true)))
+      _ = simulate(
+        Scenario(seed: seed, mode: mode, setup: .drawn(usesInSyncSet: true), variesLayout: true))
     }
   }
 
@@ -71,7 +91,8 @@ import Testing
       await Task.yield()
       let scenario = Scenario(
         seed: seed, mode: mode,
-        setup: .drawn(usesInSyncSet: seed.isMultiple(of: 3), detectsHostLoss: true))
+        setup: .drawn(usesInSyncSet: seed.isMultiple(of: 3), detectsHostLoss: true),
+        variesLayout: true)
       _ = simulate(scenario)
     }
   }
@@ -81,7 +102,8 @@ import Testing
     let seeds = TestRun.seeds(TestRun.isFull ? [2, 9, 22, 38] : [38], exploring: 100)
     expectSameRepliesWithoutFastPaths(seeds: seeds) { seed, usesFastPaths in
       let simulation = ScenarioSimulation(
-        Scenario(seed: seed, mode: mode, setup: .drawn()), usesFastPaths: usesFastPaths)
+        Scenario(seed: seed, mode: mode, setup: .drawn(), variesLayout: true),
+        usesFastPaths: usesFastPaths)
       simulation.runRounds()
       return simulation.run.traffic.transcript.map { Array($0.utf8) }
     }
@@ -92,7 +114,7 @@ import Testing
     var coverage = Coverage()
     for seed in TestRun.seeds(seeds + (TestRun.isFull ? Array(1...50) : []), exploring: 500) {
       await Task.yield()
-      coverage += simulate(Scenario(seed: seed, mode: mode, setup: .drawn()))
+      coverage += simulate(Scenario(seed: seed, mode: mode, setup: .drawn(), variesLayout: true))
     }
     coverage.expectReached(
       ScenarioRun.basicOutcomes + Scenario.Fault.Kind.weighted(for: mode).map { "fault \($0)" }
@@ -102,9 +124,17 @@ import Testing
 
   private func simulate(_ scenario: Scenario) -> Coverage {
     let run = run(scenario)
-    let findings = run.findings.examples.map(\.text)
-    if !findings.isEmpty { Issue.record("\(run.summary)\n\(findings.joined(separator: "\n"))") }
-    return run.coverage
+    var coverage = run.coverage
+    for (finding, fault) in run.explainedFindings {
+      let text = "\(run.summary)\n\(finding.text)"
+      guard let fault else {
+        Issue.record("\(text)")
+        continue
+      }
+      withKnownIssue("\(fault)") { Issue.record("\(text)") }
+      coverage.count("\(fault): \(finding.rule)")
+    }
+    return coverage
   }
 
   private func run(_ scenario: Scenario) -> ScenarioRun {
@@ -115,5 +145,16 @@ import Testing
       print("\(scenario): paused for \(simulation.run.longestPauseMilliseconds) ms")
     }
     return simulation.run
+  }
+}
+
+extension KnownFault {
+  /// The worst rule that the fault breaks.
+  fileprivate var symptom: Finding.Rule {
+    switch self {
+    case .minorityQuorum: .lostWrite
+    case .loadingReplica, .silentReplica: .longPause
+    case .releasedWriters: .refusedPage
+    }
   }
 }

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import Scenarios
+@testable import Simulators
 
 /// The master crashes while a replica is leaving the in-sync set, is out of it, or is rejoining.
 @Suite struct CrashSweepTests {

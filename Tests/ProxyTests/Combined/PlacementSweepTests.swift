@@ -3,6 +3,8 @@ import Scenarios
 import TestSupport
 import Testing
 
+@testable import Simulators
+
 /// The rule: wherever earlier failovers have left the masters, a host's outage loses no write. The
 /// host keeps running and electing while it is off the network, and then returns.
 @Suite struct PlacementSweepTests {

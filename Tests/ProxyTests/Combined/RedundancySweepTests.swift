@@ -5,6 +5,8 @@ import Scenarios
 import TestSupport
 import Testing
 
+@testable import Simulators
+
 /// After an event or random faults, a host is lost as soon as the status says that it can be.
 @Suite struct RedundancySweepTests {
   private static let modes: [Scenario.Mode] = [.sentinel, .cluster]
@@ -60,7 +62,7 @@ import Testing
         if !isLost { (simulation.deployment as? SimulatedShards)?.spreadMasters() }
       }
       guard isLost else { return }
-      lostAt = simulation.deployment.rig.now
+      lostAt = simulation.now
       simulation.perform(
         .disconnect, of: .hostLoss, on: simulation.target(of: .hostLoss, inRound: host))
     }

@@ -8,6 +8,7 @@ import TestSupport
 import Testing
 
 @testable import Proxy
+@testable import Simulators
 
 /// A worker and its lock table with in-sync durability, on a network that moves one round trip at a
 /// time. The clock does not advance, so no background traffic disturbs the count.

@@ -5,6 +5,8 @@ import RESP
 import RedisLab
 import Testing
 
+@testable import Simulators
+
 /// A master whose data is in a real Redis, so that the real scripts run. Its two replicas receive
 /// only what a `WAIT` asks for, which is the least that Redis guarantees.
 final class SteppedShard {

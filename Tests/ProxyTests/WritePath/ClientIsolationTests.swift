@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Proxy
+@testable import Simulators
 
 /// The rule: whatever waits is counted against a limit, and costs other clients nothing.
 @Suite struct ClientIsolationTests {

@@ -5,6 +5,7 @@ import Testing
 
 @testable import Failover
 @testable import Proxy
+@testable import Simulators
 
 /// Replicas that take longer to acknowledge than one round of the barrier lasts.
 @Suite struct DistantReplicaTests {

@@ -4,6 +4,8 @@ import Proxy
 import ProxyTestKit
 import RESP
 
+@testable import Simulators
+
 /// A master, with Sentinel or as a cluster's only shard, with two replicas that can lag.
 final class LaggingShard {
   private static let slots = (0..<HashSlot.count).reduce(into: SlotMap()) { $0[$1] = 0 }

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Proxy
+@testable import Simulators
 
 /// The rule: a write of any form waits until its own deadline, and a read never needs replicas.
 @Suite struct ReplicaWaitTests {

@@ -37,7 +37,7 @@ extension FakeConnection {
     guard let slot = slots.first else { return nil }
     guard slots.count == 1 else { return "CROSSSLOT Keys in request don't hash to the same slot" }
     let tryAgain = "TRYAGAIN Multiple keys request during rehashing of slot"
-    let missing = keys.count { master.store.values[0]?[String(decoding: $0, as: UTF8.self)] == nil }
+    let missing = keys.count { !master.store.has(String(decoding: $0, as: UTF8.self)) }
     switch route(slot) {
     case .down: return "CLUSTERDOWN The cluster is down"
     case .foreign(_, isImporting: true) where isAsking:

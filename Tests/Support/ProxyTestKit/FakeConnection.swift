@@ -25,6 +25,7 @@ package final class FakeConnection {
   package var blockedOn: String?
   /// The raw bytes of the current request, because decoding it as UTF-8 can lose data.
   package private(set) var request: [UInt8] = []
+  private var queuedRequests: [[UInt8]] = []
   /// On a cluster node: whether `ASKING` applies, and the keys of the open transaction.
   var isAsking = false
   var transactionKeys: [[UInt8]] = []
@@ -144,6 +145,7 @@ package final class FakeConnection {
         return outbox.writeError(rejection)
       }
       queued?.append(command)
+      queuedRequests.append(request)
       return outbox.writeSimple("QUEUED")
     }
     if let rejection = master.commands?.rejection(of: command) {
@@ -227,7 +229,7 @@ package final class FakeConnection {
     case "SUBSCRIBE", "UNSUBSCRIBE", "PSUBSCRIBE", "PUNSUBSCRIBE", "SSUBSCRIBE", "SUNSUBSCRIBE":
       subscribe(name, command)
     case "MULTI":
-      (queued, queuedResults, isDirty) = ([], [:], false)
+      (queued, queuedRequests, queuedResults, isDirty) = ([], [], [:], false)
       outbox.writeSimple("OK")
     case "DISCARD":
       queued = nil
@@ -306,6 +308,7 @@ package final class FakeConnection {
     }
     outbox.writeArrayHeader(commands.count)
     for (position, command) in commands.enumerated() {
+      request = queuedRequests[position]
       if let result = queuedResults[position] {
         outbox += result
       } else if master.commands?.execute(command, on: self) != true {

@@ -7,6 +7,8 @@ import RESP
 package final class FakeStore {
   /// The keys and values of each database.
   package var values: [Int: [String: String]] = [:]
+  /// The keys of the session commands, on a server that runs their scripts.
+  package var sessions = Keyspace()
   /// How many times each key has been changed, for `WATCH`.
   package var changes: [String: Int] = [:]
   /// Every data command that was executed, in order, except those that confirm or stamp writes.
@@ -18,6 +20,15 @@ package final class FakeStore {
   }
 
   package init() {}
+
+  package typealias Snapshot = (values: [Int: [String: String]], sessions: Keyspace)
+
+  package var snapshot: Snapshot {
+    get { (values, sessions) }
+    set { (values, sessions) = newValue }
+  }
+
+  package func has(_ key: String) -> Bool { values[0]?[key] != nil || sessions.has(key) }
 }
 
 /// A fault that replaces a fake Redis' normal handling of a command.

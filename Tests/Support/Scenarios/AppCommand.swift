@@ -16,6 +16,8 @@ package struct AppCommand: Sendable {
     case scriptTransaction
     case enqueue, pop, blockingPop, publish, subscribe
     case login, logout, lock, unlock
+    /// The steps of a ``Page``.
+    case beginVisit, takeTurn, lockPage, checkedSave, signIn, endPage
 
     var isScript: Bool { self == .script || self == .cachedScript || self == .function }
     var isTransaction: Bool { self == .transaction || self == .scriptTransaction }
@@ -25,10 +27,17 @@ package struct AppCommand: Sendable {
     var appends: Bool { self == .append || isScript || isTransaction }
     var storesToken: Bool { appends || self == .set || self == .enqueue }
     var isSessionCommand: Bool {
-      self == .login || self == .logout || self == .lock || self == .unlock
+      self == .login || self == .logout || self == .lock || self == .unlock || isOfPage
+    }
+    var opensPage: Bool { self == .takeTurn || self == .lockPage }
+    var isOfPage: Bool {
+      opensPage || self == .beginVisit || self == .checkedSave || self == .signIn
+        || self == .endPage
     }
     /// Whether it is a write that a healthy deployment answers immediately.
-    var isTimedWrite: Bool { storesToken || self == .increment || isSessionCommand }
+    var isTimedWrite: Bool {
+      storesToken || self == .increment || isSessionCommand && !opensPage && self != .endPage
+    }
   }
 
   /// The prefix of the keys that rewrites apply to.
@@ -63,6 +72,8 @@ package struct AppCommand: Sendable {
   let lockWaitMilliseconds: Int64
   /// The login or lock that this command ends: its token, and the first field of its reply.
   let subject: (token: Int, receipt: String)?
+  /// For a step of a page: its arguments, and the session that it writes.
+  var page: (arguments: [String], sessionID: String)?
 
   var key: String {
     let tag = "{\(Self.tags[group ?? 0])}"
@@ -71,7 +82,8 @@ package struct AppCommand: Sendable {
     case .enqueue, .pop, .blockingPop: "jobs:\(tag)"
     case .publish, .subscribe: "news"
     case .increment: "count:\(tag)\(app)"
-    case .login, .logout: String(decoding: Self.sessionKeys.session(storedID), as: UTF8.self)
+    case .login, .logout, .beginVisit, .takeTurn, .lockPage, .checkedSave, .signIn, .endPage:
+      String(decoding: Self.sessionKeys.session(storedID), as: UTF8.self)
     case .lock, .unlock: String(decoding: Self.sessionKeys.lock(storedID), as: UTF8.self)
     case .append, .script, .cachedScript, .function, .transaction, .scriptTransaction:
       "log:\(tag)\(app):\(kind)"
@@ -102,6 +114,8 @@ package struct AppCommand: Sendable {
     case .lock:
       [wrapper + ["SESSION.LOCK", sessionID, "TTL", "3600000", "WAIT", "\(lockWaitMilliseconds)"]]
     case .unlock: [wrapper + ["SESSION.UNLOCK", sessionID, subject?.receipt ?? ""]]
+    case .beginVisit, .takeTurn, .lockPage, .checkedSave, .signIn, .endPage:
+      [wrapper + (page?.arguments ?? [])]
     }
   }
 
@@ -109,16 +123,17 @@ package struct AppCommand: Sendable {
   var finalRead: [String] {
     switch kind {
     case .enqueue: ["LRANGE", key, "0", "-1"]
-    case .login, .logout: ["HGET", key, "data"]
+    case .login, .logout, .beginVisit, .checkedSave, .signIn: ["HGET", key, "data"]
     default: ["GET", key]
     }
   }
 
-  private var sessionID: String { "scenario-session-\(subject?.token ?? token)" }
+  private var sessionID: String { page?.sessionID ?? "scenario-session-\(subject?.token ?? token)" }
 
-  /// Every other session is in a namespace.
+  /// Pages and every other session are in a namespace.
   private var namespace: Namespace {
-    (subject?.token ?? token).isMultiple(of: 2) ? .unnamed : Namespace("shop".utf8) ?? .unnamed
+    page == nil && (subject?.token ?? token).isMultiple(of: 2)
+      ? .unnamed : Namespace("shop".utf8) ?? .unnamed
   }
 
   private var wrapper: [String] { namespace.isNamed ? ["SESSION.IN", namespace.text] : [] }

@@ -29,6 +29,9 @@ struct AppExchange: Sendable, CustomStringConvertible {
   var waited: Int64 { (answered ?? sent) - sent }
   var succeeded: Bool { effect == .executed }
 
+  /// Whether a page's command was refused because of its session, which `PageOracle` judges.
+  var isRefusedPage: Bool { kind.isOfPage && ["NOSESSION", "LOCKBUSY"].contains(error?.code) }
+
   /// The token in the reply to a read or a pop.
   var receivedToken: Int? {
     guard succeeded, let reply = replies.last else { return nil }

@@ -9,9 +9,8 @@ import TestSupport
 package struct AppTraffic: Sendable {
   package enum Role: Sendable {
     case web, worker, publisher, subscriber, sessions, locks
-
-    /// How long the app pauses between its pipelines.
-    package var pauseMilliseconds: Int64 { self == .sessions || self == .locks ? 120 : 40 }
+    /// One of the ``Browser``'s tabs.
+    case tab
 
     /// Whether the app connects for each request, as a PHP process does.
     package var reconnects: Bool { self == .publisher }
@@ -20,6 +19,8 @@ package struct AppTraffic: Sendable {
   package struct App: Sendable {
     package let role: Role
     let group: Int?
+    /// Only tabs use other hosts than the first.
+    package fileprivate(set) var host = 0
     fileprivate var random: SeededGenerator
     /// The indexes of the exchanges that await replies.
     fileprivate var pending: [Int] = []
@@ -37,11 +38,13 @@ package struct AppTraffic: Sendable {
   /// connections that had been closed by then.
   private(set) var messages: [Int: Int] = [:]
   private(set) var closedSubscriptionCount = 0
+  private(set) var browser = Browser()
   /// Replies to no request.
   private(set) var surplusReplies: [RESPValue] = []
   private let waitMilliseconds: Int64
 
-  package init(_ scenario: Scenario) {
+  /// - Parameter browsingHosts: How many app hosts serve two tabs each.
+  init(_ scenario: Scenario, browsingHosts: Int) {
     waitMilliseconds = scenario.settings.waitMilliseconds
     var random = SeededGenerator(seed: ~scenario.seed)
     var roles: [(Role, Int?)] = [(.publisher, nil), (.subscriber, nil)]
@@ -51,7 +54,23 @@ package struct AppTraffic: Sendable {
     if scenario.shardCount == 1 { roles += [(.web, 0), (.web, 0)] }
     roles += [(.sessions, nil), (.locks, nil)]
     apps = roles.map { App(role: $0, group: $1, random: SeededGenerator(seed: random.next())) }
+    for tab in 0..<2 * browsingHosts {
+      apps.append(
+        App(role: .tab, group: nil, host: tab / 2, random: SeededGenerator(seed: random.next())))
+    }
   }
+
+  /// How long the app pauses between its pipelines or pages.
+  package mutating func pauseMilliseconds(of app: Int) -> Int64 {
+    switch apps[app].role {
+    case .tab: Int64(apps[app].random.number(in: 0..<600))
+    case .sessions, .locks: 120
+    case .web, .worker, .publisher, .subscriber: 40
+    }
+  }
+
+  /// How long a tab's page works before its next command. Nil unless a page is running.
+  package func workMilliseconds(of app: Int) -> Int64? { browser.workMilliseconds(of: app) }
 
   /// Whether the apps have run long enough for each key to exist.
   package var isWarm: Bool { messages.count >= 15 }
@@ -65,13 +84,16 @@ package struct AppTraffic: Sendable {
   package mutating func send(_ app: Int, at now: Int64) -> [UInt8] {
     var bytes: [UInt8] = []
     let pipeline = exchanges.count
-    for kind in drawKinds(app) {
+    let step =
+      apps[app].role == .tab ? browser.next(of: app, token: pipeline, &apps[app].random) : nil
+    for kind in step.map({ [$0.kind] }) ?? drawKinds(app) {
       let usesUnknownScript = kind == .cachedScript && apps[app].random.oneIn(4)
       let command = AppCommand(
         kind: kind, app: app, group: apps[app].group, token: exchanges.count,
         scriptVersion: usesUnknownScript ? -1 : Int(now / Self.scriptLifeMilliseconds),
         lockWaitMilliseconds: waitMilliseconds,
-        subject: kind == .logout || kind == .unlock ? apps[app].held.removeFirst() : nil)
+        subject: kind == .logout || kind == .unlock ? apps[app].held.removeFirst() : nil,
+        page: step.map { ($0.arguments, $0.sessionID) })
       apps[app].pending.append(exchanges.count)
       exchanges.append(AppExchange(command, pipeline: pipeline, sent: now))
       for request in command.requests { bytes.writeCommand(request) }
@@ -94,6 +116,7 @@ package struct AppTraffic: Sendable {
     if kind == .login || kind == .lock, let receipt = reply.elements?.first?.text {
       apps[app].held.append((index, receipt))
     }
+    browser.receive(exchanges[index], by: app)
     apps[app].isSubscribed = kind == .subscribe && exchanges[index].succeeded
   }
 
@@ -104,7 +127,10 @@ package struct AppTraffic: Sendable {
       closedSubscriptionCount += 1
       _ = send(app, at: now)
     }
-    for index in apps[app].pending { exchanges[index].close(at: now) }
+    for index in apps[app].pending {
+      exchanges[index].close(at: now)
+      browser.receive(exchanges[index], by: app)
+    }
     apps[app].pending = []
     apps[app].isSubscribed = false
   }
@@ -121,6 +147,7 @@ package struct AppTraffic: Sendable {
   /// The commands of a pipeline differ in kind, so that only a read and a `SET` share a key.
   private mutating func drawKinds(_ app: Int) -> [AppCommand.Kind] {
     switch apps[app].role {
+    case .tab: preconditionFailure("the browser chooses a tab's commands")
     case .publisher: return [.publish]
     case .subscriber: return [.subscribe]
     case .worker: return [apps[app].random.pick([.pop, .blockingPop])]

@@ -11,7 +11,9 @@ extension ScenarioRun {
       Finding(.wrongResult, "\($0) is a reply to no request")
     }
     let byKey = Dictionary(
-      grouping: exchanges.filter { $0.command.group != nil || $0.kind.isSessionCommand },
+      grouping: exchanges.filter {
+        $0.command.group != nil || $0.kind.isSessionCommand && !$0.kind.isOfPage
+      },
       by: \.command.key)
     for (key, exchanges) in byKey.sorted(by: { $0.key < $1.key }) {
       guard situation(of: exchanges[0].command.group, during: 0...Int64.max).hasMaster else {
@@ -118,7 +120,7 @@ extension ScenarioRun {
   }
 
   /// Finds tokens that no write to this key may have stored.
-  private func unexpected(_ tokens: [Int], among writes: [AppExchange]) -> [Finding] {
+  func unexpected(_ tokens: [Int], among writes: [AppExchange]) -> [Finding] {
     let possible = Set(writes.filter { $0.effect != .notExecuted }.map(\.command.token))
     return Set(tokens).subtracting(possible).filter { $0 >= 0 }.sorted().prefix(3).map { token in
       Finding(
@@ -132,12 +134,19 @@ extension ScenarioRun {
     write.succeeded && (scenario.event != nil || !mayBeLost(write, with: durability(of: write)))
   }
 
+  /// Whether a write that may have run could have been undone by a failover.
+  func mayBeUndone(_ write: AppExchange) -> Bool {
+    write.effect != .notExecuted && scenario.event == nil
+      && mayBeLost(write, with: durability(of: write))
+  }
+
   /// With a fixed set of replicas, a login's reply is delivered unconfirmed after the timeout
   /// ("Replies that carry data" in guides/durability.md).
   private func durability(of write: AppExchange) -> Scenario.Settings.Durability {
     let settings = scenario.settings
     let isUnconfirmed =
-      write.kind == .login && write.waited >= settings.durabilityTimeoutMilliseconds
+      [.login, .beginVisit, .signIn].contains(write.kind)
+      && write.waited >= settings.durabilityTimeoutMilliseconds
       && [.allReplicas, .oneReplica].contains(settings.durability)
       && situation(of: write).has(\.impairsReplica)
     return isUnconfirmed ? .async : settings.durability

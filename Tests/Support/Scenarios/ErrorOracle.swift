@@ -32,6 +32,7 @@ extension ScenarioRun {
 
   private func isAllowed(_ exchange: AppExchange, _ situation: Situation) -> Bool {
     guard let error = exchange.error else { return true }
+    if exchange.isRefusedPage { return true }
     let isRoutine = scenario.hasPauseLimit || scenario.isRoutine && !hasTimedOut(exchange)
     // A read cannot be retried after a later script of its pipeline, if that may have run.
     let precedesUncertainScript =
@@ -115,6 +116,14 @@ extension ScenarioRun {
   private func isFailoverImpossible(_ situation: Situation) -> Bool {
     guard situation.hasMaster else { return true }
     guard scenario.mode != .address, situation.mayBreakConnections else { return false }
+    let isolatedCount = situation.has(.isolateReplica) ? scenario.layout.sentinelsPerHostMax : 0
+    let hasDeadSentinel = scenario.faults.contains { $0.kind == .killSentinel && $0.isPermanent }
+    let absentCount = isolatedCount + (hasDeadSentinel || situation.has(.killSentinel) ? 1 : 0)
+    if scenario.mode == .sentinel,
+      scenario.layout.sentinelCount - absentCount < scenario.layout.votesMin
+    {
+      return true
+    }
     // A request that spans two rounds can see the dead master's successor fail too.
     let lostMasters = situation.faults.filter(\.kind.losesMaster)
     let isMasterDead = lostMasters.last?.isPermanent == true

@@ -12,6 +12,8 @@ package struct Finding: Sendable {
     /// More jobs were delivered again than the failovers explain.
     case repeatedJob
     case lostSession, revivedSession, lostLock
+    /// A page failed because of another one, although both were fast.
+    case refusedPage
     case longPause
     /// Service did not return although the servers could serve.
     case noRecovery

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// A routine event pauses each app's writes only briefly.
+// A routine event pauses each app's writes only briefly, and so does the fault of one replica.
 extension ScenarioRun {
   /// The longest time from an app's write until that write or a later one succeeded.
-  package var longestPauseMilliseconds: Int64 { longestPause?.milliseconds ?? 0 }
+  package var longestPauseMilliseconds: Int64 { longestPause()?.milliseconds ?? 0 }
 
   var pauseFindings: [Finding] {
-    guard let event = scenario.event, scenario.hasPauseLimit, let pause = longestPause,
+    guard let event = scenario.event else { return rounds.indices.compactMap(pauseForReplica) }
+    guard scenario.hasPauseLimit, let pause = longestPause(),
       pause.milliseconds > pauseMillisecondsMax + event.unavoidablePauseMilliseconds
     else { return [] }
     return [Finding(.longPause, "\(pause.milliseconds) ms, from", pause.first)]
@@ -19,13 +20,29 @@ extension ScenarioRun {
     return writes.allSatisfy { served.contains($0.command.app) }
   }
 
-  private var longestPause: (milliseconds: Int64, first: AppExchange)? {
+  /// Plain Redis does not notice a replica's fault, so the defaults must hardly notice it either.
+  private func pauseForReplica(inRound index: Int) -> Finding? {
+    let (settings, faults) = (scenario.settings, scenario.rounds[index])
+    guard settings.derivesDurability, settings.replicas > settings.minReplicasToWrite,
+      faults.count == 1, faults[0].kind.impairsReplica,
+      !scenario.rounds[..<index].joined().contains(where: \.isPermanent),
+      let pause = longestPause(from: rounds[index].start...rounds[index].settled),
+      pause.milliseconds > pauseMillisecondsMax
+    else { return nil }
+    return Finding(.longPause, "\(pause.milliseconds) ms for \(faults[0]), from", pause.first)
+  }
+
+  private func longestPause(from period: ClosedRange<Int64> = .min ... .max)
+    -> (milliseconds: Int64, first: AppExchange)?
+  {
     var longest: (milliseconds: Int64, first: AppExchange)?
     var firstFailures: [Int: AppExchange] = [:]
     for write in exchanges where write.kind.isTimedWrite {
       let first = firstFailures[write.command.app] ?? write
       let milliseconds = (write.answered ?? rounds.last?.end ?? write.sent) - first.sent
-      if milliseconds > longest?.milliseconds ?? 0 { longest = (milliseconds, first) }
+      if period.contains(first.sent), milliseconds > longest?.milliseconds ?? 0 {
+        longest = (milliseconds, first)
+      }
       firstFailures[write.command.app] = Self.isAnswered(write) ? nil : first
     }
     return longest

@@ -63,6 +63,6 @@ extension ScenarioRun {
 
   /// Whether the reply came from a working Redis.
   static func isAnswered(_ exchange: AppExchange) -> Bool {
-    exchange.succeeded || exchange.error?.code == "NOSCRIPT"
+    exchange.succeeded || exchange.error?.code == "NOSCRIPT" || exchange.isRefusedPage
   }
 }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import TestSupport
 
 extension Scenario {
   /// A fault or an operation. It applies to the node that has the role when the round begins.
@@ -15,6 +16,8 @@ extension Scenario {
       case resetConnections
       case switchover
       case killReplica, silenceReplica
+      /// A replica's host leaves the network, with its sentinels, and keeps running.
+      case isolateReplica
       /// The replica looks healthy, but receives no writes.
       case lagReplica
       case killSentinel
@@ -27,12 +30,15 @@ extension Scenario {
         [.killMaster, .silenceMaster, .isolateMaster].contains(self)
       }
       package var impairsReplica: Bool {
-        [.killReplica, .silenceReplica, .lagReplica].contains(self)
+        [.killReplica, .silenceReplica, .isolateReplica, .lagReplica].contains(self)
       }
       /// Whether the daemon can lose replies.
       var breaksConnections: Bool { losesMaster || self == .cutHost || self == .resetConnections }
       var stopsNode: Bool {
-        [.killMaster, .silenceMaster, .killReplica, .silenceReplica, .killSentinel].contains(self)
+        [
+          .killMaster, .silenceMaster, .killReplica, .silenceReplica, .isolateReplica,
+          .killSentinel,
+        ].contains(self)
       }
 
       /// The faults of a mode. The most common ones in production are listed several times.
@@ -62,6 +68,14 @@ extension Scenario {
     package var isPermanent: Bool { durationMilliseconds == nil }
     /// The shard that receives the slot of ``Kind/openSlot``.
     package var targetShard: Int { (shard + 1) % 3 }
+
+    /// Turns most temporary silences of a replica into a partition.
+    func varied(_ random: inout SeededGenerator) -> Self {
+      guard kind == .silenceReplica, !isPermanent, !random.oneIn(3) else { return self }
+      return Self(
+        kind: .isolateReplica, shard: shard, index: index, delayMilliseconds: delayMilliseconds,
+        durationMilliseconds: random.pick([1500, 6000, 8000]))
+    }
 
     package var description: String {
       "\(kind) \(shard)\(kind.impairsReplica ? ".\(index)" : "") at \(delayMilliseconds) "

@@ -12,10 +12,12 @@ private let emptyFile: String? = try? TestDirectory().write("empty.yaml", "")
 
 extension Scenario.Settings {
   /// What `holdfast generate` writes, in front of servers that run the example files.
-  static func recommended(for mode: Scenario.Mode, without omitted: [Feature] = []) -> Self {
+  static func recommended(
+    for mode: Scenario.Mode, replicas: Int = 2, without omitted: [Feature] = []
+  ) -> Self {
     let file = mode == .cluster ? "redis-cluster" : "redis"
     var settings = Self(
-      replicas: 2, minReplicasToWrite: Int(example("min-replicas-to-write", in: file) ?? 0),
+      replicas: replicas, minReplicasToWrite: Int(example("min-replicas-to-write", in: file) ?? 0),
       waitMilliseconds: Settings().gateway.proxy.waitMilliseconds)
     let features = Feature.recommended(for: mode.kind).filter { !$0.isDefault }
     settings.apply(
@@ -32,6 +34,15 @@ extension Scenario.Settings {
     apply(optOuts[Int(seed % UInt64(optOuts.count))], mode)
   }
 
+  /// The defaults, in front of servers that accept writes without a replica.
+  static func defaults(for mode: Scenario.Mode, replicas: Int) -> Self {
+    var settings = Self(
+      replicas: replicas, minReplicasToWrite: 0,
+      waitMilliseconds: FailoverPolicy.defaultWaitMilliseconds)
+    settings.apply([], mode)
+    return settings
+  }
+
   /// Takes the settings that the daemon's own parser makes of these.
   private mutating func apply(_ flags: [(key: String, value: String)], _ mode: Scenario.Mode) {
     let servers: [(key: String, value: String)] =
@@ -44,9 +55,7 @@ extension Scenario.Settings {
       let daemon = try? Settings.load(file: emptyFile, environment: [:], flags: servers + flags)
     else { preconditionFailure("the daemon rejects \(flags)") }
     let proxy = daemon.gateway.proxy
-    usesFastFailover = daemon.failover.usesFastFailover
-    repointsReplicas = daemon.failover.repointsReplicas && mode == .sentinel
-    (hostLossMilliseconds, avoidsSlowNodes) = (daemon.failover.hostLossMilliseconds, daemon.failover.avoidsSlowNodes)
+    policy = daemon.failover
     (closesSubscribers, retriesSlowReads) = (proxy.closesSubscribers, proxy.retriesSlowReads)
     (sessionLeaseMilliseconds, replay) = (proxy.sessionLeaseMilliseconds, proxy.replay)
     isExactlyOnce = daemon.durability.exactlyOnce

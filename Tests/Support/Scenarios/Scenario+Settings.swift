@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Failover
 import Proxy
 import TestSupport
 
@@ -8,6 +9,9 @@ extension Scenario {
     case recommended
     /// The daemon's defaults with at most one opt-out, on servers that the seed selects.
     case defaults
+    /// The defaults, or the recommended setup for every fourth seed. Each round has one fault, which
+    /// usually strikes a replica.
+    case singleFaults
     /// A variation that the seed selects. The options draw nothing, so a seed keeps its faults.
     case drawn(usesInSyncSet: Bool = false, detectsHostLoss: Bool = false)
   }
@@ -24,11 +28,12 @@ extension Scenario {
 
     /// Timers that expire during a drawn fault. Sentinel's must leave time for a fast failover.
     static func short(_ mode: Mode, _ settings: Settings) -> Self {
-      Self(failureMilliseconds: mode == .sentinel && settings.usesFastFailover ? 4000 : 2000)
+      Self(failureMilliseconds: mode == .sentinel && settings.policy.usesFastFailover ? 4000 : 2000)
     }
   }
 
-  /// The settings of the daemon and the servers. A new feature gets its option here.
+  /// The settings of the daemon and the servers. A new feature gets its option here. The initial
+  /// values are opt-outs, to which ``Setup/drawn(usesInSyncSet:detectsHostLoss:)`` adds some features.
   package struct Settings: Sendable, CustomStringConvertible {
     package enum Durability: Sendable, Equatable {
       case async, allReplicas, oneReplica
@@ -36,7 +41,7 @@ extension Scenario {
     }
     package enum Rewrites: Sendable { case none, expiry, tombstones }
 
-    /// The number of replicas of each master.
+    /// The number of replicas of each master that can be promoted.
     package let replicas: Int
     package let minReplicasToWrite: Int
     package internal(set) var durability = Durability.async
@@ -46,14 +51,10 @@ extension Scenario {
     package internal(set) var rewrites = Rewrites.none
     package let waitMilliseconds: Int64
     package internal(set) var durabilityTimeoutMilliseconds: Int64 = 500
-    package internal(set) var usesFastFailover = false
+    package internal(set) var policy = FailoverPolicy().watchingOnly
     package internal(set) var retriesSlowReads = true
     package internal(set) var isExactlyOnce = false
-    /// Above 0, this also turns on the write lease.
-    package internal(set) var hostLossMilliseconds: Int64 = 0
     package internal(set) var sessionLeaseMilliseconds: Int64 = 0
-    package internal(set) var repointsReplicas = false
-    package internal(set) var avoidsSlowNodes = false
     package internal(set) var closesSubscribers = false
 
     static func drawn(_ mode: Mode, _ random: inout SeededGenerator) -> Self {
@@ -64,18 +65,20 @@ extension Scenario {
         durability: replicas > 0 ? random.pick(durabilities) : .async,
         rewrites: random.pick([.none, .none, .expiry, .tombstones]),
         waitMilliseconds: random.pick([0, 1000, 5000, 15_000, 15_000]))
-      settings.usesFastFailover = mode != .address && random.oneIn(2)
-      settings.repointsReplicas = mode == .sentinel && random.oneIn(2)
+      settings.policy.usesFastFailover = mode != .address && random.oneIn(2)
+      settings.policy.repointsReplicas = mode == .sentinel && random.oneIn(2)
       return settings
     }
 
     mutating func useInSyncSet(seed: UInt64) {
       durability = .inSync(minReplicas: replicas == 0 || seed.isMultiple(of: 4) ? 0 : 1)
-      avoidsSlowNodes = replicas > 1 && !seed.isMultiple(of: 3)
+      policy.avoidsSlowNodes = replicas > 1 && !seed.isMultiple(of: 3)
     }
 
     /// Turns on host loss detection, which requires fast failover.
-    mutating func detectHostLoss() { (usesFastFailover, hostLossMilliseconds) = (true, 600) }
+    mutating func detectHostLoss() {
+      (policy.usesFastFailover, policy.hostLossMilliseconds) = (true, 600)
+    }
 
     /// Whether a write can succeed only while the master has a replica.
     var needsReplica: Bool {
@@ -83,11 +86,12 @@ extension Scenario {
     }
 
     package var description: String {
-      let hostLoss = hostLossMilliseconds > 0 ? ", host loss detection" : ""
+      let hostLoss = policy.hostLoss != nil ? ", host loss detection" : ""
       return "\(replicas) replicas, min-replicas-to-write \(minReplicasToWrite), \(durability), "
         + "rewrites \(rewrites), wait \(waitMilliseconds) ms"
-        + (usesFastFailover ? ", fast failover" : "") + (repointsReplicas ? ", repointing" : "")
-        + hostLoss + (avoidsSlowNodes ? ", slow nodes avoided" : "")
+        + (policy.usesFastFailover ? ", fast failover" : "")
+        + (policy.repointsReplicas ? ", repointing" : "")
+        + hostLoss + (policy.avoidsSlowNodes ? ", slow nodes avoided" : "")
         + (closesSubscribers ? ", subscribers closed" : "")
     }
   }

@@ -17,6 +17,7 @@ package struct Scenario: Sendable, CustomStringConvertible {
   package let mode: Mode
   package let settings: Settings
   package let timers: ServerTimers
+  package private(set) var layout = Layout()
   /// If set, each round runs the event's steps, and its faults only inform the oracles.
   package private(set) var event: Event?
   package private(set) var rounds: [[Fault]] = []
@@ -32,13 +33,20 @@ package struct Scenario: Sendable, CustomStringConvertible {
     rounds = event.rounds(shardCount: shardCount)
   }
 
-  package init(seed: UInt64, mode: Mode, setup: Setup = .recommended) {
+  /// - Parameter variesLayout: Whether the seed also selects the ``layout``, and may cut off a
+  ///   replica's host. Only the simulators can run that.
+  package init(seed: UInt64, mode: Mode, setup: Setup = .recommended, variesLayout: Bool = false) {
     var random = SeededGenerator(seed: seed)
+    // A second generator keeps a seed's faults the same as on real processes.
+    var variation = SeededGenerator(seed: seed ^ 0x6c61_796f_7574)
     self.seed = seed
     self.mode = mode
     var settings = Settings.drawn(mode, &random)
     switch setup {
-    case .recommended: settings = .recommended(for: mode)
+    case .recommended:
+      settings = .recommended(for: mode, replicas: variesLayout ? variation.pick([2, 2, 3]) : 2)
+    case .singleFaults where seed.isMultiple(of: 4): settings = .recommended(for: mode)
+    case .singleFaults: settings = .defaults(for: mode, replicas: random.pick([1, 1, 2, 2, 3]))
     case .defaults: settings.useDefaults(mode, seed: seed)
     case .drawn(let usesInSyncSet, let detectsHostLoss):
       settings.closesSubscribers = !seed.isMultiple(of: 2)
@@ -48,8 +56,17 @@ package struct Scenario: Sendable, CustomStringConvertible {
     self.settings = settings
     timers = .short(mode, settings)
     for _ in 0..<2 where (0..<shardCount).allSatisfy({ liveNodes(of: $0) > 0 }) {
-      rounds.append(drawRound(&random))
+      if case .singleFaults = setup {
+        let kinds = Fault.Kind.weighted(for: mode)
+        let ofReplicas = kinds.filter(\.impairsReplica)
+        rounds.append(drawRound(of: random.oneIn(4) ? kinds : ofReplicas, counts: [1], &random))
+      } else {
+        rounds.append(drawRound(of: Fault.Kind.weighted(for: mode), counts: [1, 2, 2, 3], &random))
+      }
     }
+    guard variesLayout else { return }
+    layout = Layout(mode, nodeCount: shardCount * (1 + settings.replicas), &variation)
+    rounds = rounds.map { $0.map { $0.varied(&variation) } }
   }
 
   package var shardCount: Int { mode == .cluster ? 3 : 1 }
@@ -58,7 +75,7 @@ package struct Scenario: Sendable, CustomStringConvertible {
   package var hasPauseLimit: Bool { isRoutine && event?.needsGuard(in: mode) == false }
 
   package var description: String {
-    "HOLDFAST_SEED=\(seed) (\(mode); \(settings); \(event?.rawValue ?? "\(rounds)"))"
+    "HOLDFAST_SEED=\(seed) (\(mode); \(settings); \(layout); \(event?.rawValue ?? "\(rounds)"))"
   }
 
   /// How many of a shard's nodes are left after the first `roundCount` rounds.
@@ -69,13 +86,15 @@ package struct Scenario: Sendable, CustomStringConvertible {
     return 1 + settings.replicas - dead
   }
 
-  private func drawRound(_ random: inout SeededGenerator) -> [Fault] {
+  private func drawRound(of kinds: [Fault.Kind], counts: [Int], _ random: inout SeededGenerator)
+    -> [Fault]
+  {
     // Only one shard loses its master, so that a cluster keeps the majority for its elections.
     let mainShard = random.number(in: 0..<shardCount)
-    let count = random.pick([1, 2, 2, 3])
+    let count = random.pick(counts)
     var round: [Fault] = []
     for _ in 0..<100 where round.count < count {
-      let kind = random.pick(Fault.Kind.weighted(for: mode))
+      let kind = random.pick(kinds)
       let isOnMain = kind.losesMaster || !random.oneIn(4)
       var fault = Fault(
         kind: kind, shard: isOnMain ? mainShard : random.number(in: 0..<shardCount),
@@ -105,7 +124,7 @@ package struct Scenario: Sendable, CustomStringConvertible {
     switch fault.kind {
     case .killMaster, .silenceMaster, .isolateMaster:
       return !round.contains { $0.kind.losesMaster }
-    case .killReplica, .silenceReplica, .lagReplica:
+    case .killReplica, .silenceReplica, .isolateReplica, .lagReplica:
       return fault.index < replicas
         && !round.contains { $0.kind.impairsReplica && $0.index == fault.index }
     case .killSentinel:

@@ -10,6 +10,8 @@ package struct ScenarioRun: Sendable {
     package var masterKilled: Int64?
     /// Whether the daemon requested a fast failover.
     package var hadFastFailover = false
+    /// Whether another node was the first shard's master afterward. Only the simulators set it.
+    package var hasNewMaster = false
     /// When the faults had ended and the servers agreed again.
     package var settled = Int64.max
     /// When the apps were served again, or the test stopped waiting for that.
@@ -44,16 +46,17 @@ package struct ScenarioRun: Sendable {
   /// How long a routine event may pause an app's writes.
   let pauseMillisecondsMax: Int64
 
-  package init(_ scenario: Scenario, pauseMillisecondsMax: Int64) {
+  package init(_ scenario: Scenario, pauseMillisecondsMax: Int64, browsingHosts: Int = 0) {
     self.scenario = scenario
     self.pauseMillisecondsMax = pauseMillisecondsMax
-    traffic = AppTraffic(scenario)
+    traffic = AppTraffic(scenario, browsingHosts: browsingHosts)
   }
 
-  /// Records a key's final value: numbers that are separated by commas, or a lock.
+  /// Records a key's final value: a lock's fencing number, or else all of its numbers.
   package mutating func record(_ value: String, of key: String) {
     guard !value.hasPrefix("freed:") else { return }
-    data[key] = value.split(separator: ":").last?.split(separator: ",").compactMap { Int($0) }
+    let numbers = value.split { !$0.isNumber }.suffix(key.hasPrefix("lock:") ? 1 : .max)
+    data[key] = numbers.compactMap { Int($0) }
   }
 
   var exchanges: [AppExchange] { traffic.exchanges }
@@ -65,7 +68,7 @@ package struct ScenarioRun: Sendable {
 
   package var findings: [Finding] {
     [
-      errorFindings, dataFindings, fencingFindings, pauseFindings, recoveryFindings,
+      errorFindings, dataFindings, fencingFindings, pageFindings, pauseFindings, recoveryFindings,
       subscriberFindings, statusFindings,
     ].flatMap { $0 }
   }

@@ -21,7 +21,8 @@ extension ScenarioRun {
       // It takes a timeout to notice a partition or a silent host.
       let isUnnoticed =
         situation.has { [.silenceMaster, .isolateMaster, .cutHost].contains($0) }
-        || situation.mayStopNewMaster && situation.has(.silenceReplica)
+        || situation.mayStopNewMaster
+          && situation.has { $0 == .silenceReplica || $0 == .isolateReplica }
       // While no message is accepted, none can be missed.
       let times = missed.compactMap(\.answered)
       let gap = zip(times, times.dropFirst()).reduce(0) { $0 + min($1.1 - $1.0, 200) }

@@ -14,6 +14,7 @@ final class SimulatedServers {
   static let outageMilliseconds: Int64 = 8000
   /// How often a replica retries a failed connection (`replication.c`, `replicationCron`).
   private static let retryMilliseconds: Int64 = 1000
+  private static let retransmissionMillisecondsMax: Int64 = 2000
   /// Three sentinels each publish every two seconds, which advances even an idle master's offset.
   private static let helloMilliseconds: Int64 = 667
 
@@ -35,8 +36,10 @@ final class SimulatedServers {
     /// Stands for the link's local address.
     var linkCount = 0
     var loadedAt: Int64 = 0
+    /// After a partition, when the link carries data again.
+    var recoveredAt: Int64 = 0
     /// The data on disk, if that is older than the data in memory.
-    var disk: [Int: [String: String]]?
+    var disk: FakeStore.Snapshot?
 
     init(_ redis: SimulatedRedis) { self.redis = redis }
   }
@@ -58,7 +61,7 @@ final class SimulatedServers {
   init(_ scenario: Scenario, firstPort: Int, hosts: [Int: String] = [:]) {
     (self.scenario, self.firstPort) = (scenario, firstPort)
     random = SeededGenerator(seed: scenario.seed)
-    let count = scenario.shardCount * (1 + scenario.settings.replicas)
+    let count = scenario.shardCount * (1 + scenario.settings.replicas) + scenario.layout.copyCount
     spare = scenario.event == .replicaJoin ? count : nil
     nodes = (0...(spare ?? count - 1)).map { index in
       let isReplica = (scenario.shardCount..<count).contains(index)
@@ -66,6 +69,7 @@ final class SimulatedServers {
         port: firstPort + index, master: isReplica ? firstPort + index % scenario.shardCount : nil,
         hosts: hosts)
     }
+    for (node, priority) in zip(nodes, scenario.layout.priorities) { node.priority = priority }
     instances = nodes.map { SimulatedRedis($0, minReplicas: scenario.settings.minReplicasToWrite) }
     states = instances.map(State.init)
     // The deployment has been replicating for a while.
@@ -91,10 +95,10 @@ final class SimulatedServers {
     let (node, state) = (nodes[index], states[index])
     node.restart()
     state.redis.restartedAt = now
-    load(state.disk.take() ?? node.server.store.values, into: state)
+    load(state.disk.take() ?? node.server.store.snapshot, into: state)
   }
 
-  func stopPersisting(_ index: Int) { states[index].disk = nodes[index].server.store.values }
+  func stopPersisting(_ index: Int) { states[index].disk = nodes[index].server.store.snapshot }
 
   func hold(_ holds: [MasterHold]) {
     for redis in instances {
@@ -105,6 +109,16 @@ final class SimulatedServers {
         && hold?.applies(to: identity(of: node)) == true
       node.isHeld = begins || node.isHeld && hold != nil
       for state in states where begins && state.source === redis { disconnect(state) }
+    }
+  }
+
+  /// After a partition, each TCP connection resumes with its own next retransmission.
+  func recoverConnections(of index: Int, _ sentinels: [ModelSentinel]) {
+    states[index].recoveredAt = now + delay(upTo: Self.retransmissionMillisecondsMax)
+    for sentinel in sentinels {
+      for node in nodes where node !== nodes[index] {
+        sentinel.reconnections[node.port] = now + delay(upTo: Self.retransmissionMillisecondsMax)
+      }
     }
   }
 
@@ -155,7 +169,7 @@ final class SimulatedServers {
 
   private func replicate(_ state: State) {
     let node = state.redis.node
-    guard node.isResponsive else { return }
+    guard node.isResponsive, now >= state.recoveredAt else { return }
     if node.isLoading, now < state.loadedAt { return }
     node.isLoading = false
     let configured = node.master.map { self[$0] }
@@ -176,7 +190,7 @@ final class SimulatedServers {
     case .handshake(let until): if now >= until { resynchronize(state, from: source) }
     case .awaitingSnapshot(let until):
       guard now >= until else { return }
-      load(source.server.store.values, into: state)
+      load(source.server.store.snapshot, into: state)
       (state.link, source.replicas[node.port]) = (.loadingSnapshot, (0, now))
     case .loadingSnapshot: beginStreaming(state, from: source, after: .full)
     case .streaming: stream(to: node, from: source)
@@ -214,10 +228,13 @@ final class SimulatedServers {
     state.linkCount += 1
   }
 
-  private func load(_ values: [Int: [String: String]], into state: State) {
-    state.redis.node.load(values)
+  private func load(_ snapshot: FakeStore.Snapshot, into state: State) {
+    state.redis.node.load(snapshot)
     state.redis.node.isLoading = true
-    state.loadedAt = now + (scenario.event?.loadsSlowly == true ? Self.outageMilliseconds : 10)
+    let isSlow =
+      scenario.event?.loadsSlowly == true
+      || scenario.layout.slowNodes.contains(state.redis.node.port - firstPort)
+    state.loadedAt = now + (isSlow ? Self.outageMilliseconds : 10)
   }
 
   private func delay(upTo milliseconds: Int64) -> Int64 {

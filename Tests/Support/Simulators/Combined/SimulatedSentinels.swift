@@ -9,34 +9,29 @@ import TestSupport
 final class SimulatedSentinels: SimulatedDeployment {
   private let model: ModelDeployment
   let servers: SimulatedServers
-  private let locks: SimulatedLocks
-  private let heartbeats: SimulatedHeartbeats?
-  private let sampler: SimulatedSampler
+  private let daemons: [SimulatedDaemon]
   /// The manual says that writes wait for a failover whose leader has died, until their deadline.
   private var leaderTimeoutEnd: Int64 = 0
 
   init(_ scenario: Scenario, _ configure: (inout ProxyConfiguration) -> Void) {
-    let settings = scenario.settings
     servers = SimulatedServers(scenario, firstPort: 7001)
     model = ModelDeployment(
-      seed: scenario.seed, lagMilliseconds: 0, replicaCount: settings.replicas,
-      usesFastFailover: settings.usesFastFailover, servers: servers, configure)
+      seed: scenario.seed, lagMilliseconds: 0, policy: scenario.settings.policy,
+      hostCount: ScenarioSimulation.hostCount, servers: servers, configure)
     model.stepMillisecondsMin = 8
-    locks = SimulatedLocks(model.rig, seed: scenario.seed)
-    heartbeats = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds).map(
-      SimulatedHeartbeats.init)
-    sampler = SimulatedSampler(servers)
+    daemons = model.hosts.map { [servers] in SimulatedDaemon($0.rig, servers) }
     servers.onExit = { [unowned model] node in
-      model.after(0...2) { model.feed(.nodeClosed(node.address)) }
+      for host in model.hosts { host.after(0...2) { host.feed(.nodeClosed(node.address)) } }
     }
   }
 
-  var rig: Rig { model.rig }
-  var status: TrackerStatus { model.tracker.status }
-  var fastFailoverCount: Int { model.coverage["fastFailoverRequested"] }
+  var rigs: [Rig] { model.hosts.map(\.rig) }
+  var status: TrackerStatus { model.host.tracker.status }
+  var fastFailoverCount: Int { model.hosts.reduce(0) { $0 + $1.coverage["fastFailoverRequested"] } }
 
   var isSettled: Bool {
-    if model.now < leaderTimeoutEnd, model.tracker.view.isFenced { return false }
+    let isFenced = model.hosts.contains(where: \.tracker.view.isFenced)
+    if model.now < leaderTimeoutEnd, isFenced { return false }
     guard let master = model.master, master.isResponsive, master.isMaster else { return false }
     let replicas = nodes(of: 0).replicas.map { model.nodes[$0] }.filter { !isOrphaned($0) }
     return replicas.allSatisfy { $0.master == master.port && $0.isInSync }
@@ -69,15 +64,16 @@ final class SimulatedSentinels: SimulatedDeployment {
 
   func step() {
     model.step()
-    let view = model.tracker.view
-    for event in heartbeats?.watch(
-      model.nodes.filter { $0.port == view.address?.port }, at: model.now) ?? []
-    {
-      model.feed(.hostLoss(event))
+    for (host, daemon) in zip(model.hosts, daemons) {
+      let view = host.tracker.view
+      let masters = { self.model.nodes.filter { $0.port == view.address?.port } }
+      for event in daemon.heartbeats?.watch(masters(), at: model.now) ?? [] {
+        host.feed(.hostLoss(event))
+      }
+      if let speeds = daemon.sampler.watch([view], at: model.now) { host.feed(.nodeSpeeds(speeds)) }
+      daemon.locks.masterChanged(view)
+      daemon.locks.step()
     }
-    if let speeds = sampler.watch([view], at: model.now) { model.feed(.nodeSpeeds(speeds)) }
-    locks.masterChanged(view)
-    locks.step()
   }
 
   func nodes(of shard: Int) -> (master: Int, replicas: [Int]) {
@@ -86,14 +82,16 @@ final class SimulatedSentinels: SimulatedDeployment {
       master,
       model.nodes.indices.filter {
         $0 != master && $0 != servers.spare && model.nodes[$0].isResponsive
+          && model.nodes[$0].priority > 0
       }
     )
   }
 
-  /// The first sentinel, which the daemon asks for a fast failover, is on the last host.
-  func sentinel(onHost host: Int) -> ModelSentinel? { model.sentinels[(host + 1) % 3] }
+  func sentinels(onHost host: Int) -> [ModelSentinel] { model.sentinels.filter { $0.host == host } }
 
-  func failOver(_ shard: Int) { model.sentinels.first(where: \.isAlive)?.commandFailover() }
+  func failOver(_ shard: Int) {
+    model.sentinels.first { $0.isAlive && !$0.isHostLost }?.commandFailover()
+  }
 
   func switchOver(to node: Int) {
     model.nodes[node].isFavored = true
@@ -109,8 +107,8 @@ final class SimulatedSentinels: SimulatedDeployment {
     let node = model.nodes[index]
     switch fault.kind {
     case .cutHost:
-      model.cutOff.insert(node.port)
-      return { [model] in model.cutOff.remove(node.port) }
+      model.host.cutOff.insert(node.port)
+      return { [model] in model.host.cutOff.remove(node.port) }
     case .killSentinel:
       let sentinel = model.sentinels[fault.index]
       if sentinel.step != nil { leaderTimeoutEnd = model.now + 15_000 }
@@ -120,5 +118,7 @@ final class SimulatedSentinels: SimulatedDeployment {
     }
   }
 
-  func value(of key: String) -> String? { model.master?.server.store.values[0]?[key] }
+  func value(of key: String) -> String? {
+    model.master.flatMap { servers[$0.port].finalValue(of: key) }
+  }
 }

@@ -13,35 +13,40 @@ final class SimulatedClusterHost {
   var isClusterDown: (Int) -> Bool = { _ in false }
   /// Starts a plain `CLUSTER FAILOVER` on the replica with this index.
   var switchOver: (Int) -> Void = { _ in }
+  /// Ports that the host cannot reach.
+  var cutOff: Set<Int> = []
+  /// The connections that the worker has closed, until their nodes notice.
+  private var abandoned: [FakeConnection] = []
   private let servers: SimulatedServers
-  private let locks: SimulatedLocks
-  private let heartbeats: SimulatedHeartbeats?
-  private let sampler: SimulatedSampler
+  private let daemon: SimulatedDaemon
   private unowned let model: SimulatedCluster
   private(set) var tracker: ClusterTracker
   private var nextTrackerTick: Int64 = 0
   private var nextWorkerTick: Int64 = 0
 
   init(
-    _ model: SimulatedCluster, _ servers: SimulatedServers,
+    _ model: SimulatedCluster, _ servers: SimulatedServers, number: Int,
     _ configure: (inout ProxyConfiguration) -> Void
   ) {
     self.model = model
     self.servers = servers
     let scenario = servers.scenario
     var configuration = ClusterTracker.Configuration(seeds: model.nodes.indices.map(model.address))
-    configuration.policy.usesFastFailover = scenario.settings.usesFastFailover
-    configuration.policy.hostLossMilliseconds = scenario.settings.hostLossMilliseconds
+    configuration.policy = scenario.settings.policy
+    configuration.rotationOffset = UInt16(number)
     tracker = ClusterTracker(configuration: configuration)
     rig = Rig {
       $0.cluster = ClusterOptions(foldsDatabases: false)
       configure(&$0)
     }
-    rig.makeDeterministic(seed: scenario.seed)
-    locks = SimulatedLocks(rig, seed: scenario.seed)
-    heartbeats = configuration.policy.hostLoss.map(SimulatedHeartbeats.init)
-    sampler = SimulatedSampler(servers)
-    servers.onExit = { [unowned self] in send(.closed($0.address), after: 1) }
+    rig.makeDeterministic(seed: scenario.seed ^ UInt64(number) << 56)
+    daemon = SimulatedDaemon(rig, servers)
+    rig.onAction = { [unowned self, next = rig.onAction] action in
+      next?(action)
+      if case .closeLink(let id) = action, let connection = rig.connections[id] {
+        abandoned.append(connection)
+      }
+    }
     rig.isReachable = { [unowned self] in node(at: $0).condition != .dead }
     rig.onClusterReport = { [unowned self] in send(.reported($0), after: 1) }
   }
@@ -57,29 +62,32 @@ final class SimulatedClusterHost {
       nextWorkerTick = model.now + (rig.worker.isRestless ? 20 : 100)
       rig.worker.tick(nowMilliseconds: model.now)
     }
-    for event in heartbeats?.watch(masters, at: model.now) ?? [] { handle(.hostLoss(event)) }
-    if let speeds = sampler.watch(tracker.view.shards, at: model.now) {
+    for event in daemon.heartbeats?.watch(masters, at: model.now) ?? [] { handle(.hostLoss(event)) }
+    if let speeds = daemon.sampler.watch(tracker.view.shards, at: model.now) {
       handle(.nodeSpeeds(speeds))
     }
-    servers.hold(tracker.holds)
-    locks.step()
+    daemon.locks.step()
     rig.endIteration()
     for (id, connection) in rig.sortedConnections where rig.connections[id] === connection {
-      guard node(at: connection.master.port).hostFailure == nil else { continue }
+      guard !cutOff.contains(connection.master.port) else { continue }
       connection.run()
       if !connection.outbox.isEmpty { rig.deliver(id, connection) }
       if connection.isGone { rig.drop(connection) }
     }
     // Redis executes what a connection sent before the daemon closed it.
-    for node in model.nodes.indices where model.nodes[node].hostFailure == nil {
-      for connection in rig.masters[model.address(node).port]?.readyConnections ?? []
-      where connection.isAbandoned && !connection.master.isFrozen {
-        connection.run()
-        connection.end()
+    abandoned.removeAll { connection in
+      guard !cutOff.contains(connection.master.port), !connection.master.isFrozen else {
+        return false
       }
+      connection.run()
+      connection.end()
+      return true
     }
     rig.endIteration()
   }
+
+  /// The monitor's connection to this node has closed.
+  func noticeExit(of node: ModelNode) { send(.closed(node.address), after: 1) }
 
   private var masters: [ModelNode] {
     tracker.view.shards.compactMap { shard in shard.address.map { servers[$0.port].node } }
@@ -89,6 +97,7 @@ final class SimulatedClusterHost {
   private func answer(_ probe: ClusterProbe, at address: NodeAddress) -> ClusterEvent {
     let node = servers[address.port].node
     if let failure = node.probeFailure { return .failed(address, failure) }
+    if cutOff.contains(address.port) { return .failed(address, .timedOut) }
     let answer = model.answer(probe, at: address) ?? .failed(address, .refused)
     guard case .answered(_, var reply) = answer else { return answer }
     guard !node.isLoading else { return .failed(address, .busy(SimulatedRedis.loading)) }
@@ -120,7 +129,7 @@ final class SimulatedClusterHost {
         send(answer, after: answer == .failed(address, .timedOut) ? 500 : 2)
       case .publish(let view):
         rig.worker.clusterChanged(view, nowMilliseconds: model.now)
-        locks.clusterChanged(view)
+        daemon.locks.clusterChanged(view)
       case .forceFailover(let request):
         let port = request.replica.port
         model.nodes[port - 7000].offset = UInt64(servers[port].offset)

@@ -3,9 +3,9 @@ import Failover
 import ProxyTestKit
 import Scenarios
 
-/// Simulated servers, with the daemon's real tracker and worker in front of them.
+/// Simulated servers, with a daemon's real tracker and worker on each app host.
 protocol SimulatedDeployment: AnyObject {
-  var rig: Rig { get }
+  var rigs: [Rig] { get }
   var servers: SimulatedServers { get }
   /// Whether every shard with a live node has a master that its other live nodes follow.
   var isSettled: Bool { get }
@@ -16,11 +16,11 @@ protocol SimulatedDeployment: AnyObject {
 
   /// Lets a few milliseconds pass.
   func step()
-  /// The indexes of a shard's master and its live replicas.
+  /// The indexes of a shard's master and of its live replicas that can be promoted.
   func nodes(of shard: Int) -> (master: Int, replicas: [Int])
   /// Starts a fault, and returns the function that ends it.
   func begin(_ fault: Scenario.Fault, on node: Int) -> () -> Void
-  func sentinel(onHost host: Int) -> ModelSentinel?
+  func sentinels(onHost host: Int) -> [ModelSentinel]
   /// `SENTINEL FAILOVER` or `CLUSTER FAILOVER`.
   func failOver(_ shard: Int)
   /// The same, but this replica is promoted.
@@ -30,6 +30,15 @@ protocol SimulatedDeployment: AnyObject {
 }
 
 extension SimulatedDeployment {
+  /// For the other hosts, a node without a network is as good as frozen.
+  func setHost(of nodes: [ModelNode], _ sentinels: [ModelSentinel], isLost: Bool) {
+    for node in nodes {
+      node.isHostLost = isLost
+      if isLost { node.freeze() } else { node.thaw() }
+    }
+    for sentinel in sentinels { sentinel.isHostLost = isLost }
+  }
+
   /// Starts a fault that is the same in both topologies.
   func beginCommon(_ fault: Scenario.Fault, on index: Int) -> () -> Void {
     let node = servers.nodes[index]
@@ -43,6 +52,13 @@ extension SimulatedDeployment {
     case .isolateMaster:
       node.isolate()
       return node.thaw
+    case .isolateReplica:
+      let sentinels = sentinels(onHost: index)
+      setHost(of: [node], sentinels, isLost: true)
+      return {
+        self.setHost(of: [node], sentinels, isLost: false)
+        self.servers.recoverConnections(of: index, sentinels)
+      }
     case .lagReplica:
       node.isLagging = true
       return { node.isLagging = false }

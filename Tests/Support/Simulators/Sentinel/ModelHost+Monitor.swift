@@ -4,7 +4,7 @@ import ProxyTestKit
 import Scenarios
 
 // What the daemon's monitor sends for the tracker, and what the servers answer.
-extension ModelDeployment {
+extension ModelHost {
   /// Redis ends a pause at its next tick.
   private static let redisTickMilliseconds: Int64 = 100
 
@@ -17,7 +17,7 @@ extension ModelDeployment {
         }
       }
       guard !node.isPaused else { return after(1...1) { self.probe(address) } }
-      let count = nodes.filter { $0.master == node.port && $0.isResponsive }.count
+      let count = deployment.nodes.filter { $0.master == node.port && $0.isResponsive }.count
       let identity = servers?.identity(of: node) ?? node.identity(replicas: count)
       after(0...2) { self.feed(.nodeProbed(address, identity)) }
     }
@@ -26,11 +26,12 @@ extension ModelDeployment {
   func failOver(
     at address: NodeAddress, id: String, from master: NodeAddress, pause: FailoverPause?
   ) {
-    guard let sentinel = sentinel(at: address), sentinel.member.id == id,
+    guard let sentinel = deployment.sentinel(at: address), sentinel.member.id == id,
       sentinel.named == master.port,
-      sentinel.commandFailover() == nil, let settings = servers?.scenario.settings
+      !sentinel.isHostLost, sentinel.commandFailover() == nil,
+      let settings = servers?.scenario.settings
     else { return }
-    if settings.repointsReplicas { feed(.failoverAccepted(by: address, sentAt: now)) }
+    if policy.repointsReplicas { feed(.failoverAccepted(by: address, sentAt: now)) }
     guard let pause = pause?.ifNeeded(areWritesReplicated: settings.durability != .async) else {
       return
     }
@@ -59,7 +60,7 @@ extension ModelDeployment {
 
   func answer(of sentinel: ModelSentinel, withLists: Bool) -> SentinelPoll {
     let peers = sentinel.members.sorted { $0.key < $1.key }.map {
-      let isDead = servers != nil && self.sentinel(at: $0.value.address)?.isAlive == false
+      let isDead = servers != nil && deployment.sentinel(at: $0.value.address)?.isAlive == false
       return PeerSentinel(
         address: $0.value.address, id: $0.value.id, flags: isDead ? .disconnected : [])
     }
@@ -69,12 +70,13 @@ extension ModelDeployment {
     if sentinel.isForced { flags.insert(.forcedFailover) }
     if sentinel.isDownForIt { flags.insert(.subjectivelyDown) }
     if sentinel.isObjectivelyDown { flags.insert(.objectivelyDown) }
-    if !isAlive(sentinel.master) { flags.insert(.disconnected) }
+    if deployment.node(at: sentinel.master)?.isAlive != true { flags.insert(.disconnected) }
     var record = MasterRecord(
       configEpoch: sentinel.stale?.epoch ?? sentinel.configEpoch, flags: flags,
-      failoverState: sentinel.step?.rawValue, quorum: 2, otherSentinels: 2,
-      downAfterMilliseconds: downAfterMilliseconds,
-      runID: nodes.first { $0.port == sentinel.master }?.server.runID)
+      failoverState: sentinel.step?.rawValue, quorum: deployment.layout.quorum,
+      otherSentinels: deployment.layout.sentinelCount - 1,
+      downAfterMilliseconds: deployment.downAfterMilliseconds,
+      runID: deployment.node(at: sentinel.master)?.server.runID)
     if servers != nil, let belief = sentinel.beliefs[sentinel.master] {
       record.silentMilliseconds = now - (belief.silentSince ?? now)
       (record.runID, record.infoAgeMilliseconds) = (
@@ -88,7 +90,8 @@ extension ModelDeployment {
       if !node.isAlive { flags.insert(.disconnected) }
       let belief = sentinel.beliefs[node.port]
       var record = ReplicaRecord(
-        address: node.address, flags: flags, isLinkedToMaster: belief?.isLinked ?? false,
+        address: node.address, flags: flags, priority: node.priority,
+        isLinkedToMaster: belief?.isLinked ?? false,
         offset: UInt64(belief?.offset ?? 0))
       record.runID = belief?.informedAt == nil ? nil : node.server.runID
       if servers != nil, let belief {
@@ -105,9 +108,7 @@ extension ModelDeployment {
       replicas: withLists ? replicas : nil, isTilted: withLists ? sentinel.tiltedUntil != nil : nil)
   }
 
-  private func isAlive(_ port: Int) -> Bool { nodes.contains { $0.port == port && $0.isAlive } }
+  private var servers: SimulatedServers? { deployment.servers }
 
-  private func node(at address: NodeAddress) -> ModelNode? {
-    nodes.first { $0.port == address.port }
-  }
+  private func node(at address: NodeAddress) -> ModelNode? { deployment.node(at: address.port) }
 }

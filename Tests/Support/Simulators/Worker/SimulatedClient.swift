@@ -2,7 +2,6 @@
 import ProxyTestKit
 import RESP
 import TestSupport
-import Testing
 
 @testable import Proxy
 

@@ -14,7 +14,7 @@ final class SimulatedSampler {
 
   /// Returns the verdicts for the tracker if they have changed.
   func watch(_ views: @autoclosure () -> [MasterView], at now: Int64) -> NodeSpeeds? {
-    guard servers.scenario.settings.avoidsSlowNodes, now >= nextTick else { return nil }
+    guard servers.scenario.settings.policy.avoidsSlowNodes, now >= nextTick else { return nil }
     let (before, shards) = (detector.speeds, views().map(\.failoverNodes))
     detector.watch(shards, at: now)
     let addresses = shards.joined().sorted { $0.port < $1.port }

@@ -8,7 +8,6 @@ final class ModelSentinel {
   static let infoMilliseconds: Int64 = 10_000
   private static let publishMilliseconds: Int64 = 2000
   private static let tiltMilliseconds: Int64 = 30_000
-  private static let quorum = 2
 
   let number: Int
   private(set) var member: Member
@@ -22,8 +21,10 @@ final class ModelSentinel {
   private(set) var isAlive = true
   /// Stopped as by SIGSTOP: what arrives waits.
   private(set) var isPaused = false
-  /// Whether its host is off the network.
+  /// Whether its host is off the network. It then reaches only the servers on that host.
   var isHostLost = false
+  /// After a partition, when its connection to each node's port works again.
+  var reconnections: [Int: Int64] = [:]
   private var waiting: [() -> Void] = []
 
   /// Of its configuration, which survives a restart.
@@ -56,10 +57,13 @@ final class ModelSentinel {
     self.number = number
     member = Member(number)
     members = Dictionary(
-      uniqueKeysWithValues: (1...3).filter { $0 != number }.map { ($0, Member($0)) })
+      uniqueKeysWithValues: (1...deployment.layout.sentinelCount).filter { $0 != number }.map {
+        ($0, Member($0))
+      })
     self.master = master
     self.deployment = deployment
-    knownNodes = deployment.nodes.filter { deployment.initialPorts.contains($0.port) }
+    knownNodes = deployment.nodes.enumerated().filter { $0.offset != deployment.servers?.spare }
+      .map(\.element)
     nextTick = deployment.now
     lastTick = deployment.now
     publishedAt = deployment.now
@@ -71,7 +75,14 @@ final class ModelSentinel {
   var failoverTimeoutMilliseconds: Int64 {
     deployment.servers?.scenario.timers.failoverMilliseconds ?? 5000
   }
-  private var others: [ModelSentinel] { deployment.sentinels.filter { $0 !== self } }
+  /// The node with this index is on the same host.
+  var host: Int { Scenario.Layout.host(ofSentinel: number - 1) }
+  /// The other sentinels that it can reach.
+  private var others: [ModelSentinel] {
+    deployment.sentinels.filter {
+      $0 !== self && ($0.host == host || !isHostLost && !$0.isHostLost)
+    }
+  }
   private var promoted: Int? {
     beliefs.keys.sorted().first { beliefs[$0]?.isPromoted == true }
   }
@@ -86,7 +97,7 @@ final class ModelSentinel {
     isAlive = false
     isPaused = false
     waiting = []
-    deployment.subscriptionEnded(self)
+    for host in deployment.hosts { host.subscriptionEnded(self) }
   }
 
   func restart(_ start: Start = .same) {
@@ -104,7 +115,7 @@ final class ModelSentinel {
     }
     reset(to: master)
     (lastTick, nextTick, publishedAt) = (now, now, now)
-    deployment.subscribe(to: address, after: 100...2000)
+    for host in deployment.hosts { host.subscribe(to: address, after: 100...2000) }
   }
 
   func pause() { if isAlive { isPaused = true } }
@@ -196,7 +207,7 @@ final class ModelSentinel {
 
   private func judgeObjectively() {
     let count = 1 + answers.values.count { $0.saysDown }
-    let isDown = isDownForIt && count >= Self.quorum
+    let isDown = isDownForIt && count >= deployment.layout.quorum
     guard isDown != isObjectivelyDown else { return }
     isObjectivelyDown = isDown
     say(isDown ? "+odown" : "-odown")
@@ -204,8 +215,8 @@ final class ModelSentinel {
 
   /// `is-master-down-by-addr`, which also asks for a vote.
   private func ask(isForced: Bool = false) {
+    answers = answers.filter { now - $0.value.at <= 5000 }
     for other in others where members[other.number]?.address == other.address {
-      if let answer = answers[other.number], now - answer.at > 5000 { answers[other.number] = nil }
       guard isDownForIt, isForced || now - (answers[other.number]?.at ?? .min / 2) > 1000 else {
         continue
       }
@@ -296,7 +307,7 @@ final class ModelSentinel {
     if let own = voteFor(favourite, failoverEpoch), own.epoch == failoverEpoch {
       votes[own.leader, default: 0] += 1
     }
-    guard votes[number, default: 0] >= Self.quorum || isForced else {
+    guard votes[number, default: 0] >= deployment.layout.votesMin || isForced else {
       if now - startedAt > failoverTimeoutMilliseconds { abort("not-elected") }
       return
     }
@@ -308,13 +319,15 @@ final class ModelSentinel {
   private func bestReplica() -> Int? {
     let freshness = isDownForIt ? 5000 : 3 * Self.infoMilliseconds
     let fit = deployment.nodes.filter { node in
-      guard node.port != master, node.isAlive, let belief = beliefs[node.port] else { return false }
+      guard node.port != master, node.isAlive, node.priority > 0, let belief = beliefs[node.port]
+      else { return false }
       return !belief.isDown && now - (belief.silentSince ?? now) < 5000
         && now - (belief.informedAt ?? .min / 2) < freshness
     }
     if let favored = fit.first(where: \.isFavored) { return favored.port }
     return fit.max {
-      (beliefs[$0.port]?.offset ?? 0, $1.port) < (beliefs[$1.port]?.offset ?? 0, $0.port)
+      ($1.priority, beliefs[$0.port]?.offset ?? 0, $1.port)
+        < ($0.priority, beliefs[$1.port]?.offset ?? 0, $0.port)
     }?.port
   }
 

@@ -3,20 +3,20 @@ import Scenarios
 
 // The steps of an event, on simulated servers.
 extension ScenarioSimulation {
-  typealias Target = (nodes: [Int], sentinel: ModelSentinel?)
+  typealias Target = (nodes: [Int], sentinels: [ModelSentinel])
 
   private static let slowSaveMilliseconds: Int64 = 3000
 
   func target(of event: Scenario.Event, inRound round: Int) -> Target {
     let (master, replicas) = deployment.nodes(of: 0)
     switch event.target {
-    case .master: return ([master], nil)
-    case .replica: return (Array(replicas.prefix(1)), nil)
-    case .allReplicas: return (replicas, nil)
+    case .master: return ([master], [])
+    case .replica: return (Array(replicas.prefix(1)), [])
+    case .allReplicas: return (replicas, [])
     case .host:
       let (count, host) = (run.scenario.shardCount, firstHost + round)
       let nodes = (0..<count).map { $0 + count * Scenario.Event.rank(onHost: host, inShard: $0) }
-      return (nodes, deployment.sentinel(onHost: host))
+      return (nodes, deployment.sentinels(onHost: host % 3))
     }
   }
 
@@ -27,7 +27,7 @@ extension ScenarioSimulation {
     switch step {
     case .kill:
       for index in target.nodes { servers.kill(index) }
-      target.sentinel?.kill()
+      for sentinel in target.sentinels { sentinel.kill() }
       for node in servers.nodes { node.isLagging = false }
     case .stop:
       // Redis stops accepting writes, lets its replicas catch up, and blocks while it saves.
@@ -38,11 +38,11 @@ extension ScenarioSimulation {
       perform(.kill, of: event, on: target)
     case .start:
       for index in target.nodes { servers.start(index) }
-      target.sentinel?.restart()
+      for sentinel in target.sentinels { sentinel.restart() }
     case .freeze: for node in nodes { node.freeze() }
     case .thaw: for node in nodes { node.thaw() }
-    case .disconnect: setHost(of: nodes, target.sentinel, isLost: true)
-    case .reconnect: setHost(of: nodes, target.sentinel, isLost: false)
+    case .disconnect: deployment.setHost(of: nodes, target.sentinels, isLost: true)
+    case .reconnect: deployment.setHost(of: nodes, target.sentinels, isLost: false)
     case .wait(let milliseconds): advance(within: milliseconds) { false }
     case .outage: advance(within: SimulatedServers.outageMilliseconds) { false }
     case .stopPersisting: for index in target.nodes { servers.stopPersisting(index) }
@@ -57,15 +57,5 @@ extension ScenarioSimulation {
     case .addReplica:
       if let spare = servers.takeSpare() { deployment.add(replica: spare, to: master) }
     }
-  }
-
-  /// For the other hosts, a process without a network is as good as frozen.
-  private func setHost(of nodes: [ModelNode], _ sentinel: ModelSentinel?, isLost: Bool) {
-    for node in nodes {
-      node.isHostLost = isLost
-      if isLost { node.freeze() } else { node.thaw() }
-    }
-    sentinel?.isHostLost = isLost
-    if isLost { sentinel?.pause() } else { sentinel?.resume() }
   }
 }

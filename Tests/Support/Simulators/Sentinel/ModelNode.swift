@@ -33,6 +33,8 @@ final class ModelNode {
   /// Whether a daemon holds it after a restart. Only its cluster bus still works.
   var isHeld = false { didSet { if isHeld != oldValue { isPaused = isHeld } } }
   var isDiskFull = false
+  /// `replica-priority`.
+  var priority = 100
   /// For controls: the servers promote it whatever it lacks, and the daemon cannot know that.
   var isFavored = false
   /// Whether its file lacks `replicaof`, so that its next start makes it a master.
@@ -75,11 +77,13 @@ final class ModelNode {
   }
 
   func identity(replicas: Int) -> NodeIdentity {
-    NodeIdentity(
+    var identity = NodeIdentity(
       role: server.role, runID: server.runID, offset: UInt64(offset), replicationID: history,
       secondReplicationID: formerHistory, secondOffset: Int64(formerEnd),
       master: master.map(address(of:)),
       isLinkedToMaster: master != nil && isLinked, replicaCount: replicas)
+    identity.priority = priority
+    return identity
   }
 
   // MARK: Replication
@@ -96,8 +100,8 @@ final class ModelNode {
   }
 
   /// Replaces its data. An append-only file or an unfinished resync has no replication history.
-  func load(_ values: [Int: [String: String]]) {
-    (server.store.values, server.store.executed) = (values, [])
+  func load(_ snapshot: FakeStore.Snapshot) {
+    (server.store.snapshot, server.store.executed) = (snapshot, [])
     (history, formerHistory, formerEnd) = ("loaded-\(port)-\(lives)", "", -1)
   }
 
@@ -116,7 +120,7 @@ final class ModelNode {
     guard isLinked, !isLagging, now >= linkedAt else { return }
     copiedAt = now
     guard lagMilliseconds > 0 else {
-      server.store.values = other.server.store.values
+      server.store.snapshot = other.server.store.snapshot
       server.store.executed = other.server.store.executed
       history = other.history
       return

@@ -26,7 +26,7 @@ final class SimulatedShards: SimulatedDeployment {
   }
 
   private let model: SimulatedCluster
-  private let host: SimulatedClusterHost
+  private let hosts: [SimulatedClusterHost]
   let servers: SimulatedServers
   private var states: [NodeState]
   private var isMajorityLost = false
@@ -37,37 +37,43 @@ final class SimulatedShards: SimulatedDeployment {
 
   /// - Parameter revealsHosts: Whether the nodes' addresses show which of them share a host.
   init(_ scenario: Scenario, revealsHosts: Bool, _ configure: (inout ProxyConfiguration) -> Void) {
-    var hosts: [Int: String] = [:]
+    var names: [Int: String] = [:]
     for node in 0..<9 where revealsHosts {
-      hosts[7000 + node] = "127.0.0.\(1 + (node + node / 3) % 3)"
+      names[7000 + node] = "127.0.0.\(1 + (node + node / 3) % 3)"
     }
     model = SimulatedCluster(replicasEach: scenario.settings.replicas, seed: scenario.seed) {
-      NodeAddress(host: hosts[7000 + $0] ?? "127.0.0.1", port: 7000 + $0)
+      NodeAddress(host: names[7000 + $0] ?? "127.0.0.1", port: 7000 + $0)
     }
     model.gossipMilliseconds = 1..<40
     // This class holds the elections, because it knows the replicas' data.
     model.nodeTimeoutMilliseconds = .max / 2
     model.suspicionMilliseconds = scenario.timers.failureMilliseconds
     model.run(for: 10_000)
-    servers = SimulatedServers(scenario, firstPort: 7000, hosts: hosts)
+    servers = SimulatedServers(scenario, firstPort: 7000, hosts: names)
     if let spare = servers.spare { _ = model.addNode(at: servers.nodes[spare].address) }
     model.isReplicating = { [nodes = servers.nodes] in !nodes[$0].isMaster && nodes[$0].isInSync }
-    host = SimulatedClusterHost(model, servers, configure)
-    states = servers.nodes.map { _ in NodeState() }
-    host.isClusterDown = { [unowned self] in isClusterDown(at: $0) }
-    host.switchOver = { [unowned self] replica in
-      if let master = model.master(of: replica) { states[master].switchover = (replica, model.now) }
+    hosts = (0..<ScenarioSimulation.hostCount).map { [model, servers] in
+      SimulatedClusterHost(model, servers, number: $0, configure)
     }
+    states = servers.nodes.map { _ in NodeState() }
+    for host in hosts {
+      host.isClusterDown = { [unowned self] in isClusterDown(at: $0) }
+      host.switchOver = { [unowned self] replica in
+        guard let master = model.master(of: replica) else { return }
+        states[master].switchover = (replica, model.now)
+      }
+    }
+    servers.onExit = { [unowned self] node in for host in hosts { host.noticeExit(of: node) } }
     for (node, redis) in servers.instances.enumerated() {
-      rig.masters[redis.server.port] = redis.server
+      for rig in rigs { rig.masters[redis.server.port] = redis.server }
       redis.server.fault = { [unowned self] in $1.redirect { route($0, at: node) } }
       redis.broadcast = { [unowned self] in publish($0, $1, from: node) }
     }
   }
 
-  var rig: Rig { host.rig }
-  var status: TrackerStatus { host.tracker.status }
-  var fastFailoverCount: Int { host.fastFailoverCount }
+  var rigs: [Rig] { hosts.map(\.rig) }
+  var status: TrackerStatus { hosts[0].tracker.status }
+  var fastFailoverCount: Int { hosts.reduce(0) { $0 + $1.fastFailoverCount } }
 
   var isSettled: Bool {
     (0..<3).allSatisfy { shard in
@@ -89,7 +95,9 @@ final class SimulatedShards: SimulatedDeployment {
   }
 
   func value(of key: String) -> String? {
-    model.owner(of: HashSlot(key: key.utf8).index).flatMap { store($0).values[0]?[key] }
+    model.owner(of: HashSlot(key: key.utf8).index).flatMap {
+      servers.instances[$0].finalValue(of: key)
+    }
   }
 
   private func store(_ node: Int) -> FakeStore { servers.nodes[node].server.store }
@@ -107,7 +115,8 @@ final class SimulatedShards: SimulatedDeployment {
     }
     isMajorityLost = lostMasters > 1 && !model.hasMajority
     if isMajorityLost { electOnLostHost() }
-    host.step()
+    servers.hold(hosts.flatMap(\.tracker.holds))
+    for host in hosts { host.step() }
     servers.advance(to: model.now)
   }
 
@@ -232,14 +241,15 @@ final class SimulatedShards: SimulatedDeployment {
   func begin(_ fault: Scenario.Fault, on node: Int) -> () -> Void {
     switch fault.kind {
     case .cutHost:
-      model.nodes[node].hostFailure = .timedOut
-      return { [model] in model.nodes[node].hostFailure = nil }
+      let (host, port) = (hosts[0], servers.nodes[node].port)
+      host.cutOff.insert(port)
+      return { host.cutOff.remove(port) }
     case .openSlot: return openSlot(fault)
     default: return beginCommon(fault, on: node)
     }
   }
 
-  func sentinel(onHost host: Int) -> ModelSentinel? { nil }
+  func sentinels(onHost host: Int) -> [ModelSentinel] { [] }
 
   func failOver(_ shard: Int) {
     let (master, replicas) = nodes(of: shard)
@@ -286,10 +296,11 @@ final class SimulatedShards: SimulatedDeployment {
 
   private func moveKeys(in slot: HashSlot, from source: Int, to target: Int, if isMoved: () -> Bool)
   {
-    for key in (store(source).values[0] ?? [:]).keys.sorted()
+    for key in ((store(source).values[0] ?? [:]).keys + store(source).sessions.keys).sorted()
     where HashSlot(key: key.utf8) == slot && isMoved() {
       let value = store(source).values[0]?.removeValue(forKey: key)
       store(target).values[0, default: [:]][key] = value
+      store(source).sessions.move(key, to: &store(target).sessions)
       for node in [source, target] { store(node).executed.append(key) }
     }
   }

@@ -11,7 +11,7 @@ extension ModelSentinel {
       var belief = beliefs[node.port] ?? newBelief(of: node.port)
       defer { beliefs[node.port] = belief }
       // `LOADING` is a valid reply to a ping, and `MISCONF` is not.
-      if node.isResponsive, !node.isDiskFull, !node.isHeld {
+      if reaches(node), !node.isDiskFull, !node.isHeld {
         belief.silentSince = nil
         if !node.isLoading { belief.rebootedAt = nil }
       } else if belief.silentSince == nil {
@@ -31,12 +31,18 @@ extension ModelSentinel {
     }
   }
 
+  private func reaches(_ node: ModelNode) -> Bool {
+    let isLocal = deployment.nodes.firstIndex { $0 === node } == host
+    guard !isHostLost else { return isLocal && node.isAlive }
+    return node.isResponsive && now >= reconnections[node.port] ?? .min
+  }
+
   func isSynchronizing(_ belief: Belief) -> Bool {
     deployment.servers != nil && !belief.isMaster && !belief.isLinked
   }
 
   private func readInfo(of node: ModelNode) {
-    guard node.isResponsive else {
+    guard reaches(node) else {
       beliefs[node.port]?.isAsked = false
       return
     }
@@ -76,7 +82,7 @@ extension ModelSentinel {
 
   /// `SLAVEOF`, which waits at a node that is frozen.
   func command(_ port: Int, toFollow master: Int?) {
-    guard let node = deployment.nodes.first(where: { $0.port == port }), node.isAlive else {
+    guard let node = deployment.node(at: port), node.isAlive, !isHostLost || reaches(node) else {
       return
     }
     deployment.after(0...2) { [self] in
@@ -85,8 +91,9 @@ extension ModelSentinel {
         self.deployment.note("\(port) told by \(self.number) to follow \(master ?? 0)")
         if let master { node.follow(master, at: self.now) } else { node.promote() }
         // Its clients are disconnected, the one that asks it too.
-        guard !self.deployment.cutOff.contains(port) else { return }
-        self.deployment.after(0...2) { self.deployment.feed(.nodeClosed(node.address)) }
+        for host in self.deployment.hosts where !host.cutOff.contains(port) {
+          host.after(0...2) { host.feed(.nodeClosed(node.address)) }
+        }
       }
     }
   }

@@ -41,6 +41,7 @@ final class SimulatedRedis: FakeCommands {
   var replicas: [Int: (offset: Int?, time: Int64)] = [:]
   /// Delivers a message to the subscribers of all nodes that it reaches.
   var broadcast: ((_ channel: String, _ text: String) -> Void)?
+  lazy var lua = LuaInterpreter()
   private let minReplicas: Int
   private var sources: [String: String] = [:]
   private var blocked: [Blocked] = []
@@ -98,7 +99,7 @@ final class SimulatedRedis: FakeCommands {
 
   // MARK: Commands
 
-  private var writeRejection: String? {
+  var writeRejection: String? {
     guard server.role == "master" else { return FakeConnection.readOnly }
     if node.isDiskFull { return Self.diskFull }
     let good = replicas.values.count {
@@ -120,7 +121,7 @@ final class SimulatedRedis: FakeCommands {
       blocked[blocked.count - 1].wanted = (Int(command[1]) ?? 0, offset)
     case "BLPOP": block(connection, on: command[1], for: Int64((Double(command[2]) ?? 0) * 1000))
     default:
-      guard let reply = reply(to: command) else { return false }
+      guard let reply = reply(to: command, raw: connection.request) else { return false }
       connection.outbox.write(reply, connection.version)
     }
     return true
@@ -131,7 +132,16 @@ final class SimulatedRedis: FakeCommands {
     blocked.append(Blocked(connection: connection, deadline: now + milliseconds))
   }
 
-  private func reply(to command: [String]) -> RESPValue? {
+  private func reply(to command: [String], raw request: [UInt8]) -> RESPValue? {
+    // The session commands' values can be binary.
+    func arguments() -> [[UInt8]] {
+      (request.withUnsafeBytes { RESPValue(reply: $0) }?.elements ?? []).compactMap {
+        if case .bulk(let bytes) = $0 { bytes } else { nil }
+      }
+    }
+    if command[0] == "TIME" || command.count > 1 && Self.isSessionKey(command[1]) {
+      return runSessionCommand(arguments())
+    }
     switch command[0] {
     case "GET": return self[command[1]].map { .text($0) } ?? .null
     case "MGET":
@@ -149,19 +159,22 @@ final class SimulatedRedis: FakeCommands {
     case "RPUSH": return append(command[2] + ",", to: command[1])
     case "LPOP": return pop(command[1]).map { .text($0) } ?? .null
     case "EXPIRE": return .error("ERR value is not an integer or out of range")
-    case "PUBLISH":
-      if let broadcast {
-        broadcast(command[1], command[2])
-      } else {
-        server.publish(command[1], command[2])
-        if server.role == "master" { advanceOffset() }
-      }
-      return .integer(0)
+    case "PUBLISH": return publish(command[2], on: command[1])
     case "INFO" where command == ["INFO", "replication"]: return .text(replicationInfo)
     case "SCRIPT" where command[1] == "LOAD": return .text(load(command[2]))
-    case "EVAL", "EVALSHA", "FCALL": return call(command)
+    case "EVAL", "EVALSHA", "FCALL": return call(command, arguments)
     default: return nil
     }
+  }
+
+  func publish(_ text: String, on channel: String) -> RESPValue {
+    if let broadcast {
+      broadcast(channel, text)
+    } else {
+      server.publish(channel, text)
+      if server.role == "master" { advanceOffset() }
+    }
+    return .integer(0)
   }
 
   subscript(key: String) -> String? {
@@ -210,8 +223,8 @@ final class SimulatedRedis: FakeCommands {
     return digest
   }
 
-  /// Runs an app's script, a session script, a rewritten `SET` or the barrier. All of them write.
-  private func call(_ command: [String]) -> RESPValue {
+  /// Runs a session script. Imitates an app's script, a rewritten `SET` and the barrier.
+  private func call(_ command: [String], _ arguments: () -> [[UInt8]]) -> RESPValue {
     guard command.count > 3 else {
       return .error("ERR Number of keys can't be greater than number of args")
     }
@@ -221,9 +234,8 @@ final class SimulatedRedis: FakeCommands {
     guard server.scripts.contains(digest), let source = sources[digest] else {
       return .error("NOSCRIPT No matching script. Please use EVAL.")
     }
+    if Self.isSessionKey(key) { return runSessionScript(source, digest: digest, arguments()) }
     if let writeRejection { return .error("\(writeRejection) script: \(digest)") }
-    let arguments = Array(command.dropFirst(3 + (Int(command[2]) ?? 0)))
-    if let reply = runSessionScript(digest, key: key, arguments) { return .array(reply) }
     if source.contains("APPEND") { return append(argument, to: key) }
     self[key] = argument
     return .simple("OK")

@@ -7,6 +7,7 @@ import Scenarios
 
 /// Runs a ``Scenario`` in simulated time.
 final class ScenarioSimulation {
+  static let hostCount = 2
   /// Covers Sentinel's demotion of a returning master, and a few failed elections.
   private static let settleMillisecondsMax: Int64 = 90_000
   private static let pauseMillisecondsMax: Int64 = 1500
@@ -34,11 +35,13 @@ final class ScenarioSimulation {
   private var nextSend: [Int64] = []
   private var isSending = true
   private var busyUntil = Int64.max
-  private var rig: Rig { deployment.rig }
+  private let rigs: [Rig]
+  var now: Int64 { rigs[0].now }
 
   /// - Parameter revealsHosts: Whether a cluster's addresses show which nodes share a host.
   init(_ scenario: Scenario, usesFastPaths: Bool = true, revealsHosts: Bool = false) {
-    run = ScenarioRun(scenario, pauseMillisecondsMax: Self.pauseMillisecondsMax)
+    run = ScenarioRun(
+      scenario, pauseMillisecondsMax: Self.pauseMillisecondsMax, browsingHosts: Self.hostCount)
     let configure = { (configuration: inout ProxyConfiguration) in
       configuration.apply(scenario.settings)
       configuration.usesFastPaths = usesFastPaths
@@ -47,24 +50,25 @@ final class ScenarioSimulation {
       scenario.mode == .cluster
       ? SimulatedShards(scenario, revealsHosts: revealsHosts, configure)
       : SimulatedSentinels(scenario, configure)
-    watchForReconnectLoops()
+    rigs = deployment.rigs
+    for rig in rigs { watchForReconnectLoops(rig) }
     isSending = false
-    advance(within: 5000) { deployment.isSettled && !rig.worker.awaitsMaster }
+    advance(within: 5000) { deployment.isSettled && !rigs.contains(where: \.worker.awaitsMaster) }
     advance(within: 300) { false }
     isSending = true
-    connections = run.traffic.apps.map { _ in rig.connect() }
-    nextSend = connections.indices.map { rig.now + Int64($0) * 7 }
+    connections = run.traffic.apps.map { rigs[$0.host].connect() }
+    nextSend = connections.indices.map { now + Int64($0) * 7 }
   }
 
-  private func watchForReconnectLoops() {
+  private func watchForReconnectLoops(_ rig: Rig) {
     var counts: [[Int64]: Int] = [:]
     rig.onAction = { [unowned self, next = rig.onAction] action in
       next?(action)
       guard case .connect(let link, _) = action else { return }
-      let key = [Int64(link.slot), rig.now / 1000]
+      let key = [Int64(link.slot), now / 1000]
       counts[key, default: 0] += 1
       if counts[key] == Self.connectsPerSecondMax {
-        problems.append("reconnect loop at \(rig.now)")
+        problems.append("reconnect loop at \(now)")
       }
     }
   }
@@ -90,24 +94,24 @@ final class ScenarioSimulation {
       if let value = deployment.value(of: key) { run.record(value, of: key) }
     }
     run.unmovedKeys = (deployment as? SimulatedShards)?.unmovedKeys ?? []
-    problems += rig.complaints + rig.worker.miscounts
+    problems += rigs.flatMap { $0.complaints + $0.worker.miscounts }
   }
 
   private func runRound(_ faults: [Scenario.Fault]) {
     let index = run.rounds.count
     if run.scenario.event != nil {
       // A careful operator waits until the servers' records are current.
-      busyUntil = rig.now
+      busyUntil = now
       wait(for: "current records") { deployment.areReplicasKnown }
     }
     beforeFaults?(self)
-    let fastFailovers = deployment.fastFailoverCount
-    run.rounds.append(ScenarioRun.Round(start: rig.now))
+    let (fastFailovers, master) = (deployment.fastFailoverCount, deployment.nodes(of: 0).master)
+    run.rounds.append(ScenarioRun.Round(start: now))
     if let event = run.scenario.event {
       let target = target(of: event, inRound: index)
       for step in event.steps {
-        speedUp(until: rig.now + Self.busyMilliseconds)
-        if case .kill = step { run.rounds[index].masterKilled = rig.now }
+        speedUp(until: now + Self.busyMilliseconds)
+        if case .kill = step { run.rounds[index].masterKilled = now }
         perform(step, of: event, on: target)
       }
       advance(within: Self.settleMillisecondsMax) { crashDelayMilliseconds == nil }
@@ -116,19 +120,19 @@ final class ScenarioSimulation {
       inject(faults, inRound: index)
     }
     speedUp(until: .max)
-    run.rounds[index].settled = rig.now
+    run.rounds[index].settled = now
     run.rounds[index].hadFastFailover = deployment.fastFailoverCount > fastFailovers
-    while rig.now < run.rounds[index].settled + ScenarioRun.recoveryMilliseconds, !run.hasRecovered
-    {
+    run.rounds[index].hasNewMaster = deployment.nodes(of: 0).master != master
+    while now < run.rounds[index].settled + ScenarioRun.recoveryMilliseconds, !run.hasRecovered {
       advance(within: 250) { false }
     }
-    run.rounds[index].end = rig.now
+    run.rounds[index].end = now
     // Errors in this time have no fault to excuse them.
     advance(within: 300) { false }
   }
 
   private func inject(_ faults: [Scenario.Fault], inRound index: Int) {
-    let start = rig.now
+    let start = now
     var waiting = faults.map { fault in
       let nodes = deployment.nodes(of: fault.shard)
       return (fault, fault.kind.impairsReplica ? nodes.replicas[fault.index] : nodes.master)
@@ -136,16 +140,16 @@ final class ScenarioSimulation {
     var active: [(until: Int64, end: () -> Void)] = []
     var finishMigration: (() -> Void)?
     advance(within: Self.settleMillisecondsMax) {
-      while let (fault, node) = waiting.first, rig.now >= start + fault.delayMilliseconds {
+      while let (fault, node) = waiting.first, now >= start + fault.delayMilliseconds {
         waiting.removeFirst()
         let end = deployment.begin(fault, on: node)
-        if fault.kind == .killMaster { run.rounds[index].masterKilled = rig.now }
+        if fault.kind == .killMaster { run.rounds[index].masterKilled = now }
         if fault.kind == .openSlot { finishMigration = end }
         guard let duration = fault.durationMilliseconds else { continue }
-        active.append((rig.now + duration, fault.kind == .openSlot ? {} : end))
+        active.append((now + duration, fault.kind == .openSlot ? {} : end))
       }
-      for fault in active where fault.until <= rig.now { fault.end() }
-      active.removeAll { $0.until <= rig.now }
+      for fault in active where fault.until <= now { fault.end() }
+      active.removeAll { $0.until <= now }
       return waiting.isEmpty && active.isEmpty
     }
     settle()
@@ -157,7 +161,7 @@ final class ScenarioSimulation {
 
   /// Ends the apps' long pauses, which would hide a part of the event's own.
   private func speedUp(until end: Int64) {
-    if rig.now >= busyUntil { nextSend = nextSend.map { _ in rig.now } }
+    if now >= busyUntil { nextSend = nextSend.map { _ in now } }
     busyUntil = end
   }
 
@@ -168,14 +172,14 @@ final class ScenarioSimulation {
 
   /// Checks only every few steps, because a check costs more than a step.
   func wait(for what: String, until isDone: () -> Bool) {
-    let end = rig.now + Self.settleMillisecondsMax
-    repeat { advance(within: 48) { false } } while rig.now < end && !isDone()
+    let end = now + Self.settleMillisecondsMax
+    repeat { advance(within: 48) { false } } while now < end && !isDone()
     if !isDone() { problems.append("timed out waiting for \(what)") }
   }
 
   func advance(within milliseconds: Int64, until isDone: () -> Bool) {
-    let end = rig.now + milliseconds
-    while rig.now < end, !isDone() {
+    let end = now + milliseconds
+    while now < end, !isDone() {
       crashIfDue()
       deployment.step()
       for app in connections.indices { serve(app) }
@@ -184,34 +188,36 @@ final class ScenarioSimulation {
 
   private func crashIfDue() {
     guard let delay = crashDelayMilliseconds, let round = run.rounds.first,
-      rig.now >= round.start + delay
+      now >= round.start + delay
     else { return }
     crashDelayMilliseconds = nil
     deployment.servers.kill(deployment.nodes(of: 0).master)
   }
 
-  private func pauseMilliseconds(of role: AppTraffic.Role) -> Int64 {
-    guard rig.now < busyUntil else { return Self.slowPauseMilliseconds }
+  private func pauseMilliseconds(of app: Int) -> Int64 {
+    let role = run.traffic.apps[app].role
+    if let work = run.traffic.workMilliseconds(of: app) { return work }
+    guard now < busyUntil else { return Self.slowPauseMilliseconds }
     let isThrottled = run.scenario.event != nil && (role == .web || role == .worker)
-    return isThrottled ? Self.eventPauseMilliseconds : role.pauseMilliseconds
+    return isThrottled ? Self.eventPauseMilliseconds : run.traffic.pauseMilliseconds(of: app)
   }
 
   private func serve(_ app: Int) {
-    let connection = connections[app]
+    let (connection, rig) = (connections[app], rigs[run.traffic.apps[app].host])
     if !connection.isAtFrameEnd || connection.isClosed {
-      for reply in connection.values() { run.traffic.receive(reply, by: app, at: rig.now) }
-      nextSend[app] = rig.now + pauseMilliseconds(of: run.traffic.apps[app].role)
+      for reply in connection.values() { run.traffic.receive(reply, by: app, at: now) }
+      nextSend[app] = now + pauseMilliseconds(of: app)
     }
     if connection.isClosed {
-      run.traffic.connectionClosed(of: app, at: rig.now)
+      run.traffic.connectionClosed(of: app, at: now)
       connections[app] = rig.connect()
     }
-    guard isSending, rig.now >= nextSend[app], run.traffic.isIdle(app) else { return }
+    guard isSending, now >= nextSend[app], run.traffic.isIdle(app) else { return }
     if run.traffic.apps[app].role.reconnects {
       rig.leave(connections[app])
       connections[app] = rig.connect()
     }
-    rig.push(connections[app], run.traffic.send(app, at: rig.now))
+    rig.push(connections[app], run.traffic.send(app, at: now))
   }
 }
 
@@ -223,7 +229,7 @@ extension ProxyConfiguration {
     retriesSlowReads = settings.retriesSlowReads
     closesSubscribers = settings.closesSubscribers
     sessionLeaseMilliseconds = settings.sessionLeaseMilliseconds
-    hostLoss = HostLossTiming(limitMilliseconds: settings.hostLossMilliseconds)
+    hostLoss = settings.policy.hostLoss
     let timeout = settings.durabilityTimeoutMilliseconds
     durability =
       switch settings.durability {

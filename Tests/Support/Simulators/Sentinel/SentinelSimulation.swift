@@ -3,7 +3,6 @@ import Failover
 import ProxyTestKit
 import RESP
 import TestSupport
-import Testing
 
 @testable import Proxy
 
@@ -35,10 +34,14 @@ final class SentinelSimulation {
   init(seed: UInt64) {
     isCrashing = seed % 3 != 0
     earlyCutOver = seed % 4 == 0 ? .never : .always
-    deployment = ModelDeployment(
-      seed: seed, lagMilliseconds: isCrashing ? 0 : Int64(seed % 60),
-      earlyCutOver: earlyCutOver, usesFastFailover: seed % 5 < 2
-    ) {
+    var policy = FailoverPolicy()
+    (policy.earlyCutOver, policy.usesFastFailover) = (earlyCutOver, seed % 5 < 2)
+    // Only the combined simulator models the resyncs that repointing avoids.
+    policy.repointsReplicas = false
+    let lag: Int64 = isCrashing ? 0 : Int64(seed % 60)
+    deployment = ModelDeployment(seed: seed, lagMilliseconds: lag, policy: policy) {
+      // These servers acknowledge no writes. The combined simulator covers durability.
+      $0.ignoreReplicas()
       $0.linksPerGroup = 1 + Int(seed % 2)
       $0.sparesMax = 2
       $0.dedicatedMax = 8
@@ -46,20 +49,20 @@ final class SentinelSimulation {
       $0.inFlightMax = 150
     }
     for number in 1...5 {
-      let client = SimulatedClient(number, deployment.rig.connect(), usesLeases: false)
+      let client = SimulatedClient(number, deployment.host.rig.connect(), usesLeases: false)
       client.clock = { [unowned deployment] in deployment.now }
       clients.append(client)
     }
-    deployment.onAbandoned = { [unowned self] in self.forgive(since: $0) }
+    deployment.host.onAbandoned = { [unowned self] in self.forgive(since: $0) }
   }
 
   var problems: [String] {
-    deployment.problems + deployment.rig.complaints
+    deployment.problems + deployment.host.rig.complaints
       + clients.flatMap { client in client.problems.map { "client \(client.number): \($0)" } }
   }
 
   var coverage: Coverage {
-    ([deployment.coverage, deployment.rig.coverage] + clients.map(\.coverage)).reduce(
+    ([deployment.host.coverage, deployment.host.rig.coverage] + clients.map(\.coverage)).reduce(
       into: faults, +=)
   }
 
@@ -113,7 +116,7 @@ final class SentinelSimulation {
   private func talk() {
     guard let client = clients.randomElement(using: &deployment.random) else { return }
     if client.awaited.count < 25, client.connection.isReading { client.ask(&deployment.random) }
-    deployment.rig.push(client.connection, client.unsent)
+    deployment.host.rig.push(client.connection, client.unsent)
     client.unsent = []
   }
 
@@ -185,17 +188,18 @@ final class SentinelSimulation {
       hasForgotten = true
       rest(sentinel, .anew)
     case .cutLinks:
-      for (_, connection) in deployment.rig.sortedConnections where deployment.random.chance(50) {
+      for (_, connection) in deployment.host.rig.sortedConnections
+      where deployment.random.chance(50) {
         connection.end()
       }
     case .clog:
-      for (id, _) in deployment.rig.sortedConnections {
-        deployment.clogged[id] =
+      for (id, _) in deployment.host.rig.sortedConnections {
+        deployment.host.clogged[id] =
           deployment.now + Int64.random(in: 50...3_000, using: &deployment.random)
       }
     case .cutOff:
-      deployment.cutOff.insert(master.port)
-      deployment.after(200...4_000) { self.deployment.cutOff.remove(master.port) }
+      deployment.host.cutOff.insert(master.port)
+      deployment.after(200...4_000) { self.deployment.host.cutOff.remove(master.port) }
     case .forged:
       let other = deployment.nodes.first { $0 !== master }?.port ?? 0
       deployment.say(
@@ -223,7 +227,7 @@ final class SentinelSimulation {
   // MARK: Checks
 
   private func checkLimits() {
-    let shard = deployment.rig.worker
+    let shard = deployment.host.rig.worker
     if shard.context.budget.commands > 151 || shard.context.budget.commands < 0
       || shard.context.budget.commandBytes < 0
     {
@@ -232,13 +236,13 @@ final class SentinelSimulation {
     for client in shard.clients.all where client.order.outstanding > 31 {
       deployment.complain("\(client.order.outstanding) in flight for one client")
     }
-    if deployment.rig.staleSends > 0 {
+    if deployment.host.rig.staleSends > 0 {
       deployment.complain("sent to a link of an older generation")
     }
     // The status is expensive, and most steps leave the tracker unchanged.
-    guard checkedEventCount != deployment.eventCount else { return }
-    checkedEventCount = deployment.eventCount
-    let epoch = deployment.tracker.status.configEpoch
+    guard checkedEventCount != deployment.host.eventCount else { return }
+    checkedEventCount = deployment.host.eventCount
+    let epoch = deployment.host.tracker.status.configEpoch
     if epoch < lastEpoch, !hasAbandoned {
       deployment.complain("epoch \(epoch) after \(lastEpoch)")
     }
@@ -247,8 +251,8 @@ final class SentinelSimulation {
 
   /// All nodes and sentinels live; whoever waits must be answered within a bound.
   private func heal() {
-    deployment.cutOff = []
-    deployment.clogged = [:]
+    deployment.host.cutOff = []
+    deployment.host.clogged = [:]
     for node in deployment.nodes {
       node.thaw()
       node.restart()
@@ -271,10 +275,10 @@ final class SentinelSimulation {
     for client in clients where !client.isOwedNothing {
       deployment.complain("client \(client.number): \(client.awaited.count) never answered")
     }
-    guard let master = deployment.master, deployment.rig.worker.view.address == master.address
+    guard let master = deployment.master, deployment.host.rig.worker.view.address == master.address
     else {
       let words = deployment.sentinels.map { "\($0.named) by \($0.configEpoch)" }
-      let status = deployment.tracker.status
+      let status = deployment.host.tracker.status
       return deployment.complain(
         "not at the master that sentinels name: \(words.joined(separator: ", ")); used is "
           + "\(status.view), by \(status.configEpoch)")
@@ -283,84 +287,5 @@ final class SentinelSimulation {
     for client in clients {
       client.checkStore(log: values[client.log] ?? "", count: values[client.count] ?? "0")
     }
-  }
-}
-
-@Suite struct SentinelSimulationTests {
-  private static let regressions: [UInt64] = [
-    // Up to 3 s of writes were lost with a promotion whose leader had died or stalled.
-    7, 14, 29, 31, 53, 58, 97, 113, 115, 139, 154, 161, 181, 185,
-    200,  // The epoch fell.
-    10_475_802_822_224,  // With two leaders, replies were released for the replica that lost.
-    5_676_415_340_186_465_525,  // Two promotions in one epoch: the daemon waited at the loser.
-    8_666_162_069_345_429_924,  // The leader died after +switch-master, before the others heard.
-    13_874_200_311_418_207_633,  // An announced promotion was given up, and its leader came back.
-  ]
-
-  @Test func acknowledgedWritesSurviveWhateverHappens() async {
-    var coverage = Coverage()
-    for seed in TestRun.seeds(1...15, regressions: Self.regressions, exploring: 2_500) {
-      // Others have deadlines.
-      await Task.yield()
-      let simulation = SentinelSimulation(seed: seed)
-      simulation.run()
-      #expect(
-        simulation.problems.isEmpty,
-        """
-        HOLDFAST_SEED=\(seed): \(simulation.problems.prefix(5).joined(separator: "; "))
-        \(simulation.deployment.trace.suffix(40).joined(separator: "\n"))
-        """)
-      coverage += simulation.coverage
-    }
-    coverage.expectReached(
-      SentinelSimulation.Fault.allCases.map { "fault \($0)" } + [
-        "INCR acknowledged", "command retried", "UNCERTAIN", "failover followed", "fenceRaised",
-        "fenceLifted", "early cut-over", "generationConfirmed", "generationAbandoned",
-        "fastFailoverRequested", "tilt",
-      ], by: "the cluster simulator")
-  }
-
-  /// Seed 2 follows promotions early, seed 4 never does.
-  @Test(
-    arguments: TestRun.seeds([2, 4]), [(false, false), (false, true), (true, false), (true, true)])
-  func aLeaderThatStallsCostsNoLaterWrite(seed: UInt64, moment: (isCrash: Bool, isAnnounced: Bool))
-  {
-    let simulation = SentinelSimulation(seed: seed)
-    simulation.runStalledLeader(
-      isCrash: moment.isCrash, isAnnounced: moment.isAnnounced, pauseMilliseconds: 12_000)
-    #expect(Array(simulation.problems.prefix(3)) == [])
-  }
-
-  /// Sentinel waits for 5 s, the requests for half of one.
-  @Test(arguments: TestRun.seeds(1...6)) func fastFailoverReplacesDeadMasterWithinOneSecond(
-    seed: UInt64
-  ) {
-    let deployment = ModelDeployment(seed: seed, lagMilliseconds: 0, usesFastFailover: true) { _ in
-    }
-    while deployment.now < 13_000 { deployment.step() }
-    deployment.master?.kill()
-    let killed = deployment.now
-    while deployment.now < killed + 2_000, deployment.tracker.view.generation == 1 {
-      deployment.step()
-    }
-    #expect(deployment.now - killed < 600)
-    #expect(deployment.tracker.view.isServing)
-  }
-
-  /// A planned failover without the fence, and replicas that lag: acknowledged writes are lost, and
-  /// that is seen.
-  @Test func checkerDetectsLostWrites() async {
-    var hasLost = false
-    for number: UInt64 in 1...20 where !hasLost {
-      await Task.yield()
-      let simulation = SentinelSimulation(seed: number * 3 + 48)
-      simulation.deployment.isFenceHidden = true
-      simulation.deployment.after(1_000...1_000) {
-        simulation.deployment.sentinels[0].commandFailover()
-      }
-      simulation.run()
-      hasLost = simulation.problems.contains { $0.contains("lost") || $0.contains("count") }
-    }
-    #expect(hasLost)
   }
 }
