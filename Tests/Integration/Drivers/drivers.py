@@ -94,9 +94,9 @@ def readme(language, **environment):
 
 
 def shipped(name, interpreter, ending, **environment):
-    """A driver of Sources/Drivers."""
+    """A driver of Sources/Drivers. The conformance suite kills a master under these."""
     return Driver(f"Holdfast's own, {name}", [interpreter, f"clients/holdfast_sessions.{ending}"], environment,
-                  needs_holdfastd=True, restart_errors=4)
+                  needs_holdfastd=True, loops=False)
 
 
 def python(name, program, **environment):
@@ -153,7 +153,7 @@ def all_drivers():
             (("Flask, locking", sys.executable, "py"), {"DRIVER_FRAMEWORK": "flask", "DRIVER_LOCKING": "1"}),
             (("PHP", "php", "php"), {}), (("Express", "node", "js"), node), (("Rack", "ruby", "rb"), {}))],
         # Debian's are older than PyPI's, and their redis-py too.
-        *[replace(shipped(f"{name}, Debian's", "/usr/bin/python3", "py", DRIVER_FRAMEWORK=name.lower()), loops=False)
+        *[shipped(f"{name}, Debian's", "/usr/bin/python3", "py", DRIVER_FRAMEWORK=name.lower())
           for name in ("Django", "Flask")],
         replace(php("Holdfast's own, Laravel", "holdfast_laravel"), needs_holdfastd=True, loops=False),
         # Hardly a driver, and alone with the daemon: it may wear it out.

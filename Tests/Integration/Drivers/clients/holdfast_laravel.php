@@ -135,4 +135,4 @@ function scenario(string $socket, string $name): void
     check('a planted id', page($one, str_repeat('ab', 20), fn () => null)[0] !== str_repeat('ab', 20), true);
 }
 
-main($argv, Application::VERSION . ', PHP ' . PHP_VERSION, 'scenario', fn () => throw new LogicException('no loop'));
+main($argv, Application::VERSION . ', PHP ' . PHP_VERSION, 'scenario');

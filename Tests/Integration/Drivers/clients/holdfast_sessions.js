@@ -2,8 +2,6 @@
 // The store for Express in Sources/Drivers, with the conformance suite's stand-in for express-session.
 'use strict';
 const assert = require('node:assert');
-const fs = require('node:fs');
-const { setTimeout: pause } = require('node:timers/promises');
 
 let redis;
 try {
@@ -158,36 +156,9 @@ async function ages({ store, ask, begin, end }) {
   await ask('destroy', id);
 }
 
-async function loop(path, name, stopFile) {
-  const { client, ask, begin, end } = await connect(path, (error) => console.log(`lost ${error.message}`));
-  const deadline = Date.now() + 90000;
-  let longest = 0;
-  const worker = async () => {
-    for (let number = 0; Date.now() < deadline && !fs.existsSync(stopFile); number += 1) {
-      const began = Date.now();
-      try {
-        const request = await begin();
-        request.session.n = number;
-        await end(request);
-        assert.strictEqual((await begin(request.sessionID)).session.n, number, 'read');
-        if (number % 10 === 9) await ask('destroy', request.sessionID);
-        console.log('rounds 1');
-      } catch (error) {
-        console.log(`error ${error.name} ${error.message.replace(/\n/g, ' ')}`);
-        await pause(50);
-      }
-      longest = Math.max(longest, Date.now() - began);
-      await pause(1000 * process.env.DRIVER_PAUSE_SECONDS);
-    }
-  };
-  await Promise.all([worker(), worker()]);
-  console.log(`longest ${longest}`);
-  await client.disconnect().catch(() => {});
-}
-
-const [mode, path, name, stopFile] = process.argv.slice(2);
-if (mode === 'session') console.log(`version Node ${process.versions.node}`);
-(mode === 'session' ? session(path, name) : loop(path, name, stopFile)).then(
+const [, path, name] = process.argv.slice(2);
+console.log(`version Node ${process.versions.node}`);
+session(path, name).then(
   () => process.exit(0),
   (error) => {
     console.error(`${error.name}: ${error.message.split('\n').join(' ')}`);

@@ -132,18 +132,6 @@ function session(string $socket, string $name): void
     check('counted in parallel', page($socket, $id, fn () => $_SESSION['n'])[1], 10);
 }
 
-function loop(string $socket, string $name): callable
-{
-    return function (int $number) use ($socket): void {
-        [$id] = page($socket, null, fn () => $_SESSION['n'] = $number);
-        check('read', page($socket, $id, fn () => $_SESSION['n'] ?? null)[1], $number);
-        if ($number % 10 === 9) {
-            page($socket, $id, fn () => session_destroy());
-        }
-        tell('rounds 1');
-    };
-}
-
 if ($argv[1] === 'add') {
     page($argv[2], $argv[3], function () {
         $n = $_SESSION['n'];
@@ -152,4 +140,4 @@ if ($argv[1] === 'add') {
     });
     exit(0);
 }
-main($argv, phpversion('redis') . ', PHP ' . PHP_VERSION, 'session', 'loop');
+main($argv, phpversion('redis') . ', PHP ' . PHP_VERSION, 'session');

@@ -353,16 +353,4 @@ def check_set_end():
     common.check("it ended by its time", time.monotonic() - began > 0.5, True)
 
 
-def loop(_, name):
-    def one_round(number):
-        browser = Browser()
-        browser.get(f"put-{number}")
-        common.check("read", browser.get("look"), f"{number}=[1]")
-        if number % 10 == 9:
-            browser.get("logout")
-            common.check("ended", browser.get("look"), "")
-        yield "rounds 1"
-    return one_round
-
-
-common.main(version, session, loop)
+common.main(version, session)

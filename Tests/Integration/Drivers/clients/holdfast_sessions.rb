@@ -116,15 +116,4 @@ def rails_session(socket)
   check 'ended with Rails', HoldfastSession.devices(USER), []
 end
 
-def loop_of(socket)
-  app = HoldfastSession.new(APP, **SETTINGS, socket: socket)
-  lambda do |number|
-    browser = Browser.new(app)
-    browser.get("/put/n#{number}")
-    check 'read', browser.get('/look'), "n#{number}"
-    browser.get('/end') if number % 10 == 9
-    puts 'rounds 1'
-  end
-end
-
-main("Rack #{Rack.release}, Ruby #{RUBY_VERSION}", method(:session)) { |socket, _name| loop_of(socket) }
+main("Rack #{Rack.release}, Ruby #{RUBY_VERSION}", method(:session))

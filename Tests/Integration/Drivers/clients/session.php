@@ -66,7 +66,7 @@ function runLoop(string $stopFile, callable $round): void
 }
 
 // Arguments: `session SOCKET NAME` or `loop SOCKET NAME STOPFILE`. $loop returns the function of one round.
-function main(array $arguments, string $version, callable $session, callable $loop): void
+function main(array $arguments, string $version, callable $session, ?callable $loop = null): void
 {
     [, $mode, $socket, $name] = $arguments;
     if ($mode === 'loop') {

@@ -65,7 +65,7 @@ def run_loop(stop_file, one_round):
     print("longest", round(longest * 1000))
 
 
-def main(version, session, loop):
+def main(version, session, loop=None):
     """Arguments: `session SOCKET NAME` or `loop SOCKET NAME STOPFILE`."""
     mode, socket, name = sys.argv[1:4]
     if mode == "session":
