@@ -50,11 +50,10 @@ jobs:
       - name: Cache the Swift dependencies
         uses: actions/cache@v4
         with:
-          key: swift-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('Package.swift', 'Tests/Integration/Conformance/apps/swift/*/Package.swift', 'Tests/Tools/*.sh') }}
+          key: swift-${{ steps.keys.outputs.system }}-${{ steps.keys.outputs.week }}-${{ hashFiles('Package.swift', 'Tests/Tools/*.sh') }}
           path: |
             .build/*
             !.build/*-logs
-            .build-drivers/swift
             .build-optimized
       - name: Cache the linters, test servers and client libraries
         uses: actions/cache@v4
@@ -63,8 +62,7 @@ jobs:
           path: |
             .build-lint
             .build-servers
-            .build-drivers/*
-            !.build-drivers/swift
+            .build-drivers
       - name: Run all checks
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"

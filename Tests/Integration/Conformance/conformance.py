@@ -112,6 +112,7 @@ def main():
     parser.add_argument("--directory", help="install the apps here and keep them")
     parser.add_argument("--cluster", action="store_true",
                         help="run against a three-shard Redis Cluster, and add a resharding to the failover scenario")
+    parser.add_argument("--without-swift", action="store_true", help="leave out the app that must be compiled")
     parser.add_argument("--install", action="store_true", help=INSTALL_HELP)
     options = parser.parse_args()
     if unknown := set(options.frameworks) - set(names):
@@ -119,7 +120,8 @@ def main():
     if not any(options.scenario in name for name in (PACKAGE_TESTS, failover.NAME, *(s.name for s in SCENARIOS))):
         parser.error(f"no scenario's name contains {options.scenario!r}")
 
-    selected = [each for each in known if each.name in (options.frameworks or names)]
+    selected = [each for each in known if each.name in (options.frameworks or names)
+                and not (options.without_swift and os.path.basename(each.sources) == "swift")]
     if options.install:
         return install_dependencies(dict.fromkeys(each.sources for each in selected))
 
