@@ -33,6 +33,29 @@ import Testing
     rig.expectNothingHeld()
   }
 
+  @Test func aLookupIsRepeatedOnlyOncePerTickWhileTheClusterIsDown() {
+    let shard = StampedShard(isCluster: true) { $0.linksPerGroup = 1 }
+    let (rig, master) = (shard.rig, shard.master.server)
+    let client = rig.connect()
+    rig.send(client, "SET warm 1")
+    var (isDropped, lookups) = (false, 0)
+    master.fault = { line, _ in
+      if line == "SET k v", !isDropped {
+        isDropped = true
+        return .dropBefore
+      }
+      guard line.hasPrefix("ZMSCORE") else { return nil }
+      lookups += 1
+      return lookups <= 50 ? .error("CLUSTERDOWN The cluster is down") : nil
+    }
+    rig.push(client, "SET k v")
+    #expect(shard.replies(to: client) == [])
+    #expect((1...11).contains(lookups))
+    lookups = 50
+    #expect(shard.replies(to: client) == ["+OK"])
+    rig.expectNothingHeld()
+  }
+
   @Test(arguments: [false, true]) func aWriteThatBreaksEveryConnectionFailsAlone(isCluster: Bool) {
     for seed in TestRun.seeds(1...12, exploring: 500) {
       var random = SimulationRandom(state: seed)

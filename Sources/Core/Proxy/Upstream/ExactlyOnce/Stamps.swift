@@ -21,7 +21,7 @@ struct Stamps: UpstreamComponent {
     /// False if Redis has refused every registration, as it does before version 7.0.
     var isSupported: Bool { hasRegistered || !isRefusalLogged }
 
-    var isLookingUp: Bool { requests.values.contains(where: \.isLookup) }
+    var isLookingUp: Bool { isLookupPostponed || requests.values.contains(where: \.isLookup) }
 
     mutating func connectionLost(_ link: LinkID) {
       if !requests.isEmpty { requests = requests.filter { $0.value.link != link } }
@@ -104,7 +104,7 @@ struct Stamps: UpstreamComponent {
     case .answered, .sent, nil: break
     }
     let link = upstream.pool.all.first { isUsable($0) && $0.prepared.database == lookups.database }
-    guard let link else { return nil }
+    guard let link, !upstream.stampState.isLookupPostponed else { return nil }
     guard let runID = link.facts.runID else { return .error("ERR the run ID is unknown") }
     var commands = [read]
     if let sender, sender.runID == runID {
