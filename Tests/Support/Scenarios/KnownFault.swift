@@ -16,6 +16,9 @@ package enum KnownFault: CaseIterable, Sendable {
 }
 
 extension ScenarioRun {
+  /// By then the servers have marked the replica as down, and the daemon has left it out.
+  private static let silentReplicaPauseMillisecondsMax: Int64 = 8000
+
   /// Examples of the findings, each with the known fault that explains it, if there is one.
   package var explainedFindings: [(finding: Finding, fault: KnownFault?)] {
     let byFault = Dictionary(grouping: findings, by: knownFault)
@@ -30,18 +33,39 @@ extension ScenarioRun {
     if finding.rule == .refusedPage {
       return followsUnchangedTurn(exchange) ? .releasedWriters : nil
     }
-    guard scenario.event == nil,
-      let index = rounds.lastIndex(where: { $0.start <= exchange.answered ?? .max })
+    let time = finding.rule == .longPause ? exchange.sent : exchange.answered ?? .max
+    guard scenario.event == nil, let index = rounds.lastIndex(where: { $0.start <= time })
     else { return nil }
-    let faults = scenario.rounds[index]
-    if finding.rule == .longPause {
-      guard faults[0].kind == .killReplica else { return .silentReplica }
-      return scenario.layout.slowNodes.isEmpty ? nil : .loadingReplica
+    if finding.rule == .longPause { return knownFault(behindPauseInRound: index) }
+    let lossesToFailover: [Finding.Rule] = [
+      .forbiddenError, .lostWrite, .lostJob, .repeatedJob, .lostSession, .revivedSession, .lostLock,
+    ]
+    return lossesToFailover.contains(finding.rule) && isPromotedOnReturn(inRound: index)
+      ? .minorityQuorum : nil
+  }
+
+  /// Whether only a minority of the sentinels can have replaced the master.
+  private func isPromotedOnReturn(inRound index: Int) -> Bool {
+    let kinds = scenario.rounds[index].map(\.kind)
+    return hasMinorityQuorum && rounds[index].hasNewMaster && kinds.contains(.isolateReplica)
+      && !kinds.contains(where: \.losesMaster)
+  }
+
+  private var hasMinorityQuorum: Bool {
+    scenario.mode == .sentinel && scenario.layout.quorum <= scenario.layout.sentinelsPerHostMax
+  }
+
+  private func knownFault(behindPauseInRound index: Int) -> KnownFault? {
+    let fault = scenario.rounds[index][0]
+    let pause = longestPause(from: rounds[index].start...rounds[index].settled)?.milliseconds ?? 0
+    switch fault.kind {
+    case .isolateReplica where hasMinorityQuorum: return .minorityQuorum
+    case .silenceReplica, .isolateReplica, .lagReplica:
+      return pause <= Self.silentReplicaPauseMillisecondsMax ? .silentReplica : nil
+    case .killReplica:
+      return fault.isPermanent || scenario.layout.slowNodes.isEmpty ? nil : .loadingReplica
+    default: return nil
     }
-    let isPromotedOnReturn =
-      scenario.mode == .sentinel && scenario.layout.quorum <= scenario.layout.sentinelsPerHostMax
-      && faults.contains { $0.kind == .isolateReplica } && rounds[index].hasNewMaster
-    return isPromotedOnReturn ? .minorityQuorum : nil
   }
 
   /// Whether this page, or one that overlapped it, had waited for a form that changed nothing.

@@ -32,7 +32,7 @@ extension ScenarioRun {
     return Finding(.longPause, "\(pause.milliseconds) ms for \(faults[0]), from", pause.first)
   }
 
-  private func longestPause(from period: ClosedRange<Int64> = .min ... .max)
+  func longestPause(from period: ClosedRange<Int64> = .min ... .max)
     -> (milliseconds: Int64, first: AppExchange)?
   {
     var longest: (milliseconds: Int64, first: AppExchange)?

@@ -9,8 +9,8 @@ extension Scenario {
     case recommended
     /// The daemon's defaults with at most one opt-out, on servers that the seed selects.
     case defaults
-    /// The defaults, or the recommended setup for every fourth seed. Each round has one fault, which
-    /// usually strikes a replica.
+    /// The defaults, or the recommended setup for every fourth seed. Each round has one fault,
+    /// which usually strikes a replica.
     case singleFaults
     /// A variation that the seed selects. The options draw nothing, so a seed keeps its faults.
     case drawn(usesInSyncSet: Bool = false, detectsHostLoss: Bool = false)
@@ -33,7 +33,7 @@ extension Scenario {
   }
 
   /// The settings of the daemon and the servers. A new feature gets its option here. The initial
-  /// values are opt-outs, to which ``Setup/drawn(usesInSyncSet:detectsHostLoss:)`` adds some features.
+  /// values are opt-outs, to which a drawn ``Setup`` adds some features.
   package struct Settings: Sendable, CustomStringConvertible {
     package enum Durability: Sendable, Equatable {
       case async, allReplicas, oneReplica
