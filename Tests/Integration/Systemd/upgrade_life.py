@@ -60,7 +60,7 @@ def old_release():
 
 def configurations(backend):
     """The files to upgrade with, by name. None stands for the file that the old release's init writes."""
-    if old_release() not in ("1.1.0", "1.2.0"):
+    if tuple(map(int, old_release().split("."))) >= (1, 3):
         return {"init's file": None, "only addresses": backend}
     # On a busy machine, replicas can take longer than those releases' default timeout.
     return {f"{mode} durability": f"{backend}durability:\n  mode: {mode}\n  timeoutMilliseconds: 4000\n"

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import Cryptography
-// For reading a digest's bytes in place.
-import FoundationEssentials
 
 /// A session id: 32 random bytes as 64 lowercase hex digits, or an id that an application
 /// generated.

@@ -8,7 +8,7 @@ import queue
 import threading
 import time
 from collections.abc import Generator
-from typing import Any, Optional, TypedDict
+from typing import Optional, TypedDict
 
 import redis
 

@@ -184,7 +184,7 @@ def commands(lab):
 
 def error_codes(lab):
     """The codes that exist. Most of them are also provoked in the replies' conversation."""
-    for body in sources.find_all(r"(?s)\benum Error(?:Word|Code)\b[^{]*\{(.*?)\n\}"):
+    for body in sources.find_all(r"(?s)\benum (?:ErrorWord|ErrorCode|SwitchoverDelay)\b[^{]*\{(.*?)\n\}"):
         yield from re.findall(r'case \w+ = "([A-Z]+)"', body)
     for step in ("GET key", "SESSION.CREATE {data}", "HOLDFAST.PING"):
         reply = lab.masterless.call(*step.split())
