@@ -27,6 +27,11 @@ import Testing
     _ = client.replies()
   }
 
+  @Test(arguments: [SwitchoverDelay.lagging, .unsettled])
+  func aDelayedSwitchoverIsNoFailedRequest(_ delay: SwitchoverDelay) {
+    #expect(FailureCause(error: "\(delay.rawValue) cannot switch over".utf8) == nil)
+  }
+
   @Test(
     arguments: [
       ("BUSY Redis is busy running a script.", .busy), ("BUSYGROUP name exists", nil),

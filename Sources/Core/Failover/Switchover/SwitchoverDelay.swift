@@ -6,7 +6,7 @@ package enum SwitchoverDelay: String, Sendable {
   /// A replica that could be selected lacks some of the master's writes. `--force` accepts that.
   case lagging = "LAGGING"
   /// The servers are slow, or have not caught up with an earlier change.
-  case unsettled = "TRYAGAIN"
+  case unsettled = "NOTREADY"
 
   /// Nil if the error has another code.
   package init?(of error: String) { self.init(rawValue: String(error.prefix { $0 != " " })) }
