@@ -70,7 +70,9 @@ def configurations(backend):
 def install_old(configuration, addresses):
     output("dpkg", "-i", f"{HERE}/old.deb", seconds=120)
     if configuration is None:
-        output("holdfast", "init", *addresses)
+        # These nodes never restart by themselves, which init has wanted to know since 2.0.0.
+        options = [] if old_release() == LAST_WITH_OLD_DEFAULTS else ["--safe-restarts"]
+        output("holdfast", "init", *options, *addresses)
     else:
         Path(CONFIGURATION).write_text(configuration, "utf-8")
 
