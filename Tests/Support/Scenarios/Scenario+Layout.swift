@@ -4,7 +4,7 @@ import TestSupport
 extension Scenario {
   /// How the servers are arranged. The initial values are those of the example files.
   ///
-  /// With Sentinel, each node has a host of its own, and the sentinels are spread over the first
+  /// With Sentinel, each node has a separate host, and the sentinels are spread over the first
   /// three hosts.
   package struct Layout: Sendable, CustomStringConvertible {
     package private(set) var sentinelCount = 3
