@@ -68,10 +68,11 @@ struct Deployment {
 }
 
 extension ProxyConfiguration {
-  /// Opts out of everything that waits for replicas.
+  /// Opts out of everything that waits for replicas, and of exactly-once writes.
   static var asynchronous: Self {
     var configuration = Self()
     (configuration.durability, configuration.sessionLeaseMilliseconds) = (.async, 0)
+    configuration.isExactlyOnce = false
     return configuration
   }
 }
