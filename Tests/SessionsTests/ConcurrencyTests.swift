@@ -30,25 +30,29 @@ import Testing
     }
   }
 
+  /// Each writer appends its number. Only after `UNCERTAIN` does it look for that number first, so
+  /// a write that was reported as a conflict would appear twice.
   @Test(arguments: [false, true])
-  func concurrentVersionedIncrementsLoseNoUpdate(replaying: Bool) async throws {
+  func concurrentVersionedWritesLoseNoUpdate(replaying: Bool) async throws {
     try await withSessions(replaying: replaying) { rig, runner in
-      let id = try runner.create("0")
-      _ = try await rig.parallel(100) { _, runner in
-        var isDone = false
-        while !isDone {
+      let id = try runner.create("writers:")
+      @Sendable func writers(in session: SessionReply) -> [Int] {
+        (session["data"].text ?? "").split(separator: " ").compactMap { Int($0) }
+      }
+      _ = try await rig.parallel(100) { index, runner in
+        var word = ""
+        while word != "answer" {
           let got = try runner.run([bytes("GET"), id])
-          let next = (got["data"].integerValue ?? 0) + 1
-          let reply = try runner.run([
-            bytes("SET"), id, bytes(next), bytes("VERSION"),
-            bytes(got["version"].integerValue ?? 0),
-          ])
-          #expect(["answer", "CONFLICT"].contains(reply.word))
-          isDone = reply.word == "answer"
+          if word == "UNCERTAIN", writers(in: got).contains(index) { break }
+          let next = (got["data"].bulk ?? []) + bytes(" \(index)")
+          let version = bytes(got["version"].integerValue ?? 0)
+          word = try runner.run([bytes("SET"), id, next, bytes("VERSION"), version]).word
+          try #require(["answer", "CONFLICT"].contains(word) || replaying && word == "UNCERTAIN")
         }
       }
-      #expect(try runner.run([bytes("GET"), id])["data"] == .text("100"))
-      #expect(try runner.run([bytes("GET"), id])["version"] == .integer(101))
+      let session = try runner.run([bytes("GET"), id])
+      #expect(writers(in: session).sorted() == Array(0..<100))
+      #expect(session["version"] == .integer(101))
     }
   }
 
@@ -86,7 +90,10 @@ import Testing
             }
           }
           return try (0..<20).map {
-            try runner.run([bytes("SET"), id, bytes("\(index) \($0)")]).word
+            let word = try runner.run([bytes("SET"), id, bytes("\(index) \($0)")]).word
+            // A tombstone has no version, so another lost reply would be answered with UNCERTAIN.
+            if word == "NOSESSION" { runner.isReplaying = false }
+            return word
           }
         }
         // Once a writer was refused it was refused for good.

@@ -76,7 +76,7 @@ func withSessions(
 final class Runner {
   let client: BlockingClient
   var configuration: SessionConfiguration
-  let isReplaying: Bool
+  var isReplaying: Bool
   var isConfirming = true
   /// 2027-01-06T08:00:00Z.
   let unixMilliseconds: Int64 = 1_799_222_400_000
@@ -196,7 +196,13 @@ final class Runner {
       reply.write(try sendLead(lead), .two)
       reply.withUnsafeBytes { operation.receivedLead($0) }
     }
-    var reply = try send(call)
+    let first = try sendOnce(call)
+    // Others may overwrite its nonce before the retry, so the operation must know of the retry.
+    if isReplayed(call), !isAlone {
+      operation.writeReplyWasLost()
+      if operation.isOutdated { return operation.received(.null, nowMilliseconds: now()) }
+    }
+    var reply = try replay(call, after: first)
     if calls.count == unreplicatedCall, call.isWrite, !SessionOperation.isRefusal(reply) {
       reply = .error("UNREPLICATED by 0 replicas")
     }
@@ -210,9 +216,14 @@ final class Runner {
     return try leads.map { try sendLead($0) } + [sendOnce(call)]
   }
 
-  func send(_ call: RedisCall) throws -> RESPValue {
-    let first = try sendOnce(call)
-    guard isReplaying, call.replay == .guarded, call.isWrite else { return first }
+  func send(_ call: RedisCall) throws -> RESPValue { try replay(call, after: sendOnce(call)) }
+
+  private func isReplayed(_ call: RedisCall) -> Bool {
+    isReplaying && call.replay == .guarded && call.isWrite
+  }
+
+  private func replay(_ call: RedisCall, after first: RESPValue) throws -> RESPValue {
+    guard isReplayed(call) else { return first }
     let second = try sendOnce(call)
     let words = [first, second].map { $0.elements?.first?.text }
     switch call.script?.name {
@@ -228,7 +239,8 @@ final class Runner {
       // What it says of the session besides comes with the first answer alone.
       #expect(first.elements?.prefix(2) == second.elements?.prefix(2))
       return second
-    case "set" where !isAlone && isForgotten(first, second): return first
+    // So many others have written that the first run's nonce may be gone.
+    case "set" where !isAlone && words[1] == "MORE": return second
     // A logout between the two runs voids the write: see ``SessionScript/set``.
     case "set" where !isAlone && second == .array([.text("NONE"), .text("logout")]): return second
     case "get", "change":
@@ -246,14 +258,6 @@ final class Runner {
       if isAlone || isDeciding && words[0] == "OK" { #expect(first == second) }
       return first
     }
-  }
-
-  /// Whether so many others wrote between the two runs that the first one's nonce is not kept.
-  private func isForgotten(_ first: RESPValue, _ second: RESPValue) -> Bool {
-    guard first.elements?[0].text == "OK", second.elements?[0].text == "CONFLICT",
-      let written = first.elements?[1].integerValue, let latest = second.elements?[1].integerValue
-    else { return false }
-    return latest - written >= 8
   }
 
   private func sendLead(_ frame: [UInt8]) throws -> RESPValue {
