@@ -112,7 +112,7 @@ struct HarnessTests {
     #expect(recorded.map { "\($0)".contains("the cause") } == [true])
   }
 
-  @Test("A thrown error is saved beside the logs")
+  @Test("A thrown error is saved with the logs")
   func errorBesideLogs() async throws {
     let reports = Held<[String]>([])
     let trait = FaultTestTrait(log: { reports.value.append($0) })

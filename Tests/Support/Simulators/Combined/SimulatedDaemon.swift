@@ -4,7 +4,7 @@ import Proxy
 import ProxyTestKit
 import Scenarios
 
-/// The parts of a host's daemon beside its tracker and its worker.
+/// The parts of a host's daemon other than its tracker and its worker.
 struct SimulatedDaemon {
   let locks: SimulatedLocks
   let heartbeats: SimulatedHeartbeats?

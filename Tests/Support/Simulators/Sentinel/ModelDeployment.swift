@@ -128,7 +128,7 @@ final class ModelDeployment {
   }
 
   /// The node that most sentinels name by the highest epoch. Two leaders may have given the same
-  /// epoch to two nodes, and Sentinel itself never mends that.
+  /// epoch to two nodes, and Sentinel itself never fixes that.
   var master: ModelNode? {
     let highest = sentinels.map(\.configEpoch).max() ?? 0
     let named = sentinels.filter { $0.configEpoch == highest }.map(\.named)
