@@ -208,12 +208,12 @@ import Testing
     #expect(shard.run(for: 200) == [":1", "+OK"])
   }
 
-  @Test func aPopInATransactionIsDeliveredWhenItsWaitExpires() {
+  @Test func aPopInATransactionIsUncertainWhenItsWaitExpires() {
     let shard = Shard()
     shard.acknowledging = []
     for command in ["MULTI", "LPOP queue", "EXEC"] { shard.rig.push(shard.client, command) }
     let replies = shard.run(for: 4000)
-    #expect(replies.count == 3 && replies.last?.contains("job") == true)
+    #expect(replies.count == 3 && replies.last?.hasPrefix("-UNCERTAIN") == true)
   }
 
   @Test func allReplicasTogetherRenewLeaseWithoutVoters() {
@@ -343,12 +343,12 @@ import Testing
     #expect(shard.write(count: 50) == 20)
   }
 
-  @Test func anExpiredHoldIsUncertainButDeliversPoppedData() {
+  @Test func anExpiredHoldIsUncertainEvenForAPop() {
     let shard = Shard()
     shard.acknowledging = []
     shard.rig.push(shard.client, "SET a 1", "LPOP queue")
     #expect(shard.run(for: 2900).isEmpty)
-    #expect(shard.run(for: 200) == ["-UNCERTAIN", "job"])
+    #expect(shard.run(for: 200) == ["-UNCERTAIN", "-UNCERTAIN"])
     shard.rig.expectNothingHeld()
   }
 

@@ -8,7 +8,9 @@ extension ErrorWord {
     switch self {
     case .noMaster:
       "No usable master, too few in-sync replicas for a write, or no session lease for a session command, within `failover.waitMilliseconds`."
-    case .uncertain: "The reply was lost, and the command could not be retried safely or in time."
+    case .uncertain:
+      "The reply was lost, and the command could not be retried safely or in time. Or the reply was "
+        + "[held for so long](../guides/durability.md#the-in-sync-set) that it may no longer be true."
     case .unreplicated: "Replicas did not confirm a write in time (`durability.mode: replicated`)."
     case .overloaded: "A limit on requests, bytes, connections or locks was reached."
     case .denied: "Holdfast refuses the command, or an access rule forbids it."

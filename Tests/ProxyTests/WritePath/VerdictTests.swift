@@ -92,11 +92,18 @@ import Testing
       switch (early, late) {
       case (.release, .release): #expect(isSafe && conditions.generation == 0)
       case (.retry(let fallback), .retry):
-        #expect(conditions.generation == 1 && fallback == (content == .data ? .reply : .uncertain))
+        #expect(
+          conditions.generation == 1 && fallback == (content.isOnlyData ? .reply : .uncertain))
       case (.hold, .expire(let fallback)):
         #expect(!isSafe && conditions.generation == 0)
-        #expect(content != (fallback == .reply ? .acknowledgement : .data))
-        #expect(fallback != (isOnReplicas == nil ? .unreplicated : .uncertain))
+        let isProbablyLost =
+          conditions.mayBeCutOff && isOnReplicas != nil || conditions.writeLease != .unlimited
+        if content.isOnlyData {
+          #expect(fallback == (content == .data && isProbablyLost ? .uncertain : .reply))
+        } else {
+          #expect(content != .acknowledgement || fallback != .reply)
+          #expect(fallback != (isOnReplicas == nil ? .unreplicated : .uncertain))
+        }
       default: Issue.record("\(early), then \(late), for \(conditions)")
       }
     }

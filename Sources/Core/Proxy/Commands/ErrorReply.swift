@@ -54,6 +54,10 @@ enum ErrorReply {
     "\(ErrorWord.uncertain) the master executed this command during a failover or an outage, but "
     + "the write was not confirmed in time; it may be lost"
 
+  static let expiredGrant =
+    "\(ErrorWord.uncertain) the master set this key, but most of its TTL passed while the write "
+    + "was being confirmed; if it is a lock, take it again after it expires"
+
   static func unreplicated(_ count: Int) -> String {
     "\(ErrorWord.unreplicated) the master executed this command, but too few replicas confirmed "
       + "it in time (\(count) confirmed); it may be lost in a failover"

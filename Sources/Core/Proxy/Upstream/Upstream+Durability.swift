@@ -268,7 +268,8 @@ extension Upstream {
 
   private func finish(_ item: HeldReply, _ verdict: ReplyVerdict, isRepeatable: Bool = false) {
     let (client, due) = (clients[item.due.client], item.due)
-    if item.count > 1, verdict != .release || client?.order.answered != due.position {
+    if item.count > 1, verdict != .release || client?.order.answered != due.position || isLate(item)
+    {
       for part in item.split() { finish(part, verdict, isRepeatable: isRepeatable) }
       return
     }
@@ -290,6 +291,9 @@ extension Upstream {
     case (.write, .release) where item.count > 1:
       recordWait(item, of: client)
       item.reply.withUnsafeBytes { context.answer(client, due.position, $0, count: item.count) }
+    case (.write, .release) where isExpiredGrant(item):
+      recordWait(item, of: client)
+      answerUncertain(client, due, ErrorReply.expiredGrant)
     case (.write, .release):
       recordWait(item, of: client)
       // A confirmation always needs a replica, which a write may do without.

@@ -13,6 +13,8 @@ final class HeldReply {
   /// The command, in case it must be retried.
   let command: [UInt8]
   let reply: [UInt8]
+  /// When the master answered. That precedes ``ReplyFacts/arrived`` if it has been replaced since.
+  var answered: Instant
   /// Whether the delay counts as a wait, as opposed to a brief check within this process.
   var isWait = true
   /// Whether its latency is recorded when the hold ends.
@@ -39,6 +41,7 @@ final class HeldReply {
     self.command = command
     self.reply = reply
     self.firstRound = firstRound
+    answered = facts.arrived
   }
 
   /// Leaves the confirmation to the rounds of other writes for a while. A separate round would
@@ -64,6 +67,7 @@ final class HeldReply {
         due: due, facts: facts, command: Array(command[commandStart...].prefix(request.byteCount)),
         reply: Array(reply[replyStart...].prefix(frame.byteCount)), firstRound: firstRound)
       (part.isWait, part.isTimed, part.coverage, part.stamp) = (isWait, isTimed, coverage, stamp)
+      part.answered = answered
       if !ownStamps.isEmpty { part.stamp = ownStamps[Int(index)] }
       due.position += 1
       commandStart += request.byteCount

@@ -7,8 +7,10 @@ import Sessions
 enum ReplyContent: CaseIterable {
   /// Nothing but the outcome of the write.
   case acknowledgement
-  /// Data that the command has removed or only read, as in `LPOP` and `GETEX`. It is always
-  /// delivered. If the write is lost, Redis returns the same data again.
+  /// The reply to a read that is held behind a write. It is always delivered.
+  case read
+  /// Data that the command has removed or only read, as in `LPOP` and `GETEX`. It is delivered
+  /// unless the removal is probably lost, in which case Redis returns the same data again.
   case data
   /// Strings that may exist nowhere else, such as a script's result. The reply also acknowledges a
   /// write, so it is delivered only while the master that has this write stays in use.
@@ -20,6 +22,9 @@ enum ReplyContent: CaseIterable {
   case newSession
   /// The result of a logout, which reports a missing confirmation as `pending`.
   case revocation
+
+  /// Whether the reply is delivered if its command's outcome on a new master stays unknown.
+  var isOnlyData: Bool { self == .data || self == .read }
 
   /// Whether delivering the reply unconfirmed acknowledges a write that the replicas lack.
   var acknowledgesUnconfirmed: Bool {

@@ -33,7 +33,7 @@ extension Upstream {
       return complete(client, due, reply)
     }
     limitHeld(for: client)
-    let item = heldReply(.init(bytes: Array(reply), content: .data), of: client, due, command)
+    let item = heldReply(.init(bytes: Array(reply), content: .read), of: client, due, command)
     item.firstRound = held.barrier.firstRound(coveringReplyOn: link.id)
     item.stamp = link.wire?.stamp(of: link.queue.answeredCount - 1)
     hold(client, item)
@@ -66,6 +66,7 @@ extension Upstream {
     let item = heldReply(reply, of: client, due, command)
     client.writeGeneration = view.generation
     (item.stamp, item.transaction) = (stamp, transaction)
+    item.answered = reply.answered ?? item.answered
     hold(client, item)
     askReplicas()
   }

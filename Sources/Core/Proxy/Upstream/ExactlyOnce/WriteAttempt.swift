@@ -5,6 +5,8 @@ struct WriteAttempt {
   struct Reply: Equatable {
     let bytes: [UInt8]
     let content: ReplyContent
+    /// When the master sent it; nil if it was derived.
+    var answered: Instant?
   }
 
   var stamp: Stamp?
@@ -12,11 +14,12 @@ struct WriteAttempt {
   var reply: Reply?
 
   /// A reply that is delivered instead of `UNCERTAIN`, because its data may exist nowhere else.
-  var data: [UInt8]? { reply?.content == .data ? reply?.bytes : nil }
+  var data: [UInt8]? { reply?.content.isOnlyData == true ? reply?.bytes : nil }
 }
 
 extension HeldReply {
   var attempt: WriteAttempt {
-    WriteAttempt(stamp: stamp, reply: .init(bytes: reply, content: facts.content))
+    WriteAttempt(
+      stamp: stamp, reply: .init(bytes: reply, content: facts.content, answered: answered))
   }
 }

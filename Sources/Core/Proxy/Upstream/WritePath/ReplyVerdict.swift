@@ -22,7 +22,7 @@ extension WriteConditions {
   @inline(__always) func replyVerdict(_ reply: ReplyFacts, at now: Instant) -> ReplyVerdict {
     guard reply.generation == generation else {
       if reply.isMeasuredPop, now < reply.latestEnd { return .hold(.lookup) }
-      return .retry(otherwise: reply.content == .data ? .reply : .uncertain)
+      return .retry(otherwise: reply.content.isOnlyData ? .reply : .uncertain)
     }
     guard let reason = holdReason(reply) else { return .release }
     return now < end(of: reply) ? .hold(reason) : .expire(fallback(for: reply))
@@ -85,13 +85,15 @@ extension WriteConditions {
   }
 
   func fallback(for reply: ReplyFacts) -> ReplyVerdict.Fallback {
-    guard reply.replicas != nil else { return reply.content == .data ? .reply : .uncertain }
     // The other side of a partition has neither the write nor the removal of the reply's data.
     let isProbablyLost = reply.isInSyncWrite && mayBeCutOff || awaitsWriteLease(reply)
+    // Not `UNREPLICATED`: a queue's worker survives an uncertain pop, which closes its connection.
+    if reply.content == .data, reply.effect != .touch, isProbablyLost { return .uncertain }
+    guard reply.replicas != nil else { return reply.content.isOnlyData ? .reply : .uncertain }
     let isDelivered =
       switch reply.content {
       case .acknowledgement: false
-      case .data, .revocation: true
+      case .read, .data, .revocation: true
       case .sessionID: !isProbablyLost
       case .newSession: !isProbablyLost && !suggestsIsolation(reply)
       case .dataAndAcknowledgement:
