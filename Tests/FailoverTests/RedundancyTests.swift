@@ -92,6 +92,16 @@ struct RedundancyTests {
     #expect(risk(layout).contains(advice))
   }
 
+  @Test(arguments: [
+    ("abc", 1, true), ("abc", 2, false), ("def", 1, false), ("abcde", 2, false), ("abbcd", 2, true),
+  ])
+  func aQuorumThatOneReplicasHostReachesIsARisk(sentinels: String, quorum: Int, isAtRisk: Bool) {
+    var layout = layout("abc", sentinels: sentinels)
+    layout.voters.quorumMin = quorum
+    #expect(risk(layout).hasPrefix("losing b would stop writes, because with a quorum") == isAtRisk)
+    #expect(risk(layout, .count(0)) == "")
+  }
+
   @Test(arguments: [0, 10]) func onlyPriorityZeroIsARisk(priority: Int) {
     var layout = layout("abc")
     layout.shards[0].replicas[0] = .init(
@@ -139,7 +149,8 @@ struct RedundancyTests {
   @Test func advisesWaitingOnlyIfThatHelps() {
     var layout = layout("abc")
     layout.shards[0].replicas[0].isInSync = false
-    #expect(risk(layout).hasSuffix("(1). Restore b:2 (down or not replicating)."))
+    #expect(
+      risk(layout).contains("(1). Restore b:2 (down or not replicating), or remove a retired"))
     layout.shards[0].replicas[0].isConnected = true
     #expect(risk(layout).hasSuffix("(1). Wait for b:2 to catch up."))
     #expect(risk(layout, .inSync(minReplicas: 2)).contains("(2). Add a promotable replica"))

@@ -109,12 +109,9 @@ import Testing
     #expect(!isSet(of: killed, 9, only: ReplicaRecord(address: b, offset: 3)))
   }
 
-  @Test func aFullSynchronizationBlocksWritesOnlyIfTheReplicaWouldWin() {
-    let member = ReplicaRecord(address: b, offset: 3)
-    let returning = ReplicaRecord(address: c, isLinkedToMaster: false, offset: 8)
-    let diverged = ReplicaRecord(address: c, isLinkedToMaster: false, offset: 50)
-    #expect(isSet(of: returning, .some(nil), only: member))
-    #expect(!isSet(of: diverged, .some(nil), only: member))
+  @Test(arguments: [8, 50] as [UInt64]) func aFullSynchronizationBlocksNoWrite(recorded: UInt64) {
+    let returning = ReplicaRecord(address: c, isLinkedToMaster: false, offset: recorded)
+    #expect(isSet(of: returning, .some(nil), only: ReplicaRecord(address: b, offset: 3)))
   }
 
   /// Lets writes wait while `c` answers as `node`. The master lists `c` as loading a snapshot.
@@ -132,7 +129,7 @@ import Testing
     return driver
   }
 
-  @Test(arguments: [true, false]) func aLoadingReplicaLeavesOnlyIfItWouldLose(isListed: Bool) {
+  @Test(arguments: [true, false]) func aLoadingReplicaLeavesUnlessItWasPromoted(isListed: Bool) {
     let records = (isListed ? [b, c] : [b]).map { ReplicaRecord(address: $0, offset: 3) }
     func isExempt(_ change: (inout NodeIdentity) -> Void) -> Bool {
       var node = NodeIdentity(role: "slave", runID: "restarted", offset: 1)
@@ -142,45 +139,44 @@ import Testing
       return inSync(driver, isListed ? [b: 10] : [b: 10, c: 0])?.missing == []
     }
     #expect(isExempt { _ in })
-    #expect(!isExempt { $0.priority = 10 })
-    #expect(!isExempt { $0.offset = 10 })
+    #expect(isExempt { ($0.priority, $0.offset) = (10, 10) })
+    // A node that the master lists as loading has not been promoted.
+    guard isListed else { return }
     #expect(!isExempt { ($0.role, $0.secondOffset) = ("master", 2) }, "it was promoted")
     #expect(!isExempt { $0.isLinkedToMaster = true })
   }
 
-  @Test func writesSkipAReplicaThatRestartedAsAMasterOnlyIfItWouldLose() {
-    func isExempt(
-      priorities: (holder: Int, restarted: Int) = (100, 100), recordedOffset: UInt64 = 3,
-      _ change: (inout NodeIdentity) -> Void = { _ in }
-    ) -> Bool {
+  @Test(arguments: [10, 100])
+  func writesSkipAReplicaThatRestartedAsAMasterWithoutAHistory(priority: Int) {
+    func isExempt(_ change: (inout NodeIdentity) -> Void) -> Bool {
       var node = NodeIdentity(role: "master", runID: "restarted", offset: 4)
       change(&node)
       let records = [
-        ReplicaRecord(address: b, priority: priorities.holder, offset: 3),
-        ReplicaRecord(address: c, priority: priorities.restarted, offset: recordedOffset),
+        ReplicaRecord(address: b, offset: 3),
+        ReplicaRecord(address: c, priority: priority, offset: 3),
       ]
       return inSync(driver(records, awaiting: node), [b: 10])?.missing == []
     }
-    #expect(isExempt())
-    #expect(isExempt(priorities: (200, 200)))
+    #expect(isExempt { _ in })
     #expect(!isExempt { $0.secondOffset = 5 }, "it was promoted")
     #expect(!isExempt { $0.backlogOffset = 5 }, "its offset grows")
-    #expect(!isExempt(priorities: (100, 10)))
-    #expect(!isExempt(recordedOffset: 10))
-    #expect(!isExempt { $0.offset = 10 })
   }
 
   @Test func writesSkipAChainedReplicaOnlyIfItCannotBePromotedWithoutThem() {
-    func isExempt(source: UInt64 = 10, _ change: (inout NodeIdentity, inout NodeIdentity) -> Void)
-      -> Bool
-    {
+    func isExempt(
+      source: UInt64 = 10, priority: Int = 100,
+      _ change: (inout NodeIdentity, inout NodeIdentity) -> Void
+    ) -> Bool {
       var master = NodeIdentity(role: "master", runID: "run-a", replicationID: "history")
       master.replicas = [ConnectedReplica(address: b, offset: 5)]
       var node = NodeIdentity(
         role: "slave", runID: "run-c", offset: 5, replicationID: "history", master: b,
         isLinkedToMaster: true)
       change(&node, &master)
-      var driver = driver([b, c].map { ReplicaRecord(address: $0, offset: 3) })
+      var driver = driver([
+        ReplicaRecord(address: b, offset: 3),
+        ReplicaRecord(address: c, priority: priority, offset: 3),
+      ])
       (driver.nodes[Driver.a], driver.nodes[c]) = (.says(master), .says(node))
       for _ in 0..<2 {
         driver.pass(100)
@@ -194,17 +190,10 @@ import Testing
     let alias = ConnectedReplica(address: NodeAddress(host: "alias", port: 6379), offset: 5)
     #expect(isExempt { _, _ in })
     #expect(!isExempt(source: 9) { _, _ in })
-    #expect(!isExempt { node, _ in node.priority = 10 })
+    #expect(!isExempt(priority: 10) { _, _ in })
     #expect(!isExempt { node, _ in node.replicationID = "of a promoted node" })
     #expect(!isExempt { node, _ in node.master = Driver.a })
     #expect(!isExempt { _, master in master.replicas.append(alias) })
-  }
-
-  @Test func aLoadingReplicaStaysIfItsOldRecordWouldWin() {
-    let driver = driver(
-      [ReplicaRecord(address: b, offset: 3), ReplicaRecord(address: c, offset: 50)],
-      awaiting: NodeIdentity(role: "slave", runID: "restarted", offset: 1))
-    #expect(inSync(driver, [b: 10])?.missing.count == 1)
   }
 
   @Test func theDefaultPriorityOfAnUnreachedNodeProvesNothing() {

@@ -153,6 +153,32 @@ import Testing
     #expect(shard.run(for: 400) == [isCutOff ? "-UNREPLICATED" : "job"])
   }
 
+  @Test(arguments: [false, true], ["LPOP queue", "BLPOP queue 0"])
+  func anUnconfirmedPopIsDeliveredUnlessTheMasterIsCutOff(isCutOff: Bool, command: String) {
+    let shard = InSyncShard(replicas: [1]) { $0.areLostPopsClosed = false }
+    #expect(shard.send("RPUSH queue job", for: 200) == [":1"])
+    shard.acknowledging = []
+    #expect(shard.send(command, for: 200).isEmpty)
+    shard.report(down: [], evidence: isCutOff ? .outdated([]) : .current)
+    #expect(shard.run(for: 3200).map { $0 == "-UNCERTAIN" } == [isCutOff])
+  }
+
+  /// The rule: no lock is granted once most of its TTL has passed.
+  @Test(arguments: TestRun.seeds(1...12))
+  func aLockThatExpiresWhileItsReplyIsHeldIsRefused(seed: UInt64) {
+    var random = SeededGenerator(seed: seed)
+    let shard = InSyncShard(replicas: [1, 2])
+    let (pause, isLock) = (Int64(random.pick([400, 900, 2400])), !random.oneIn(4))
+    let (option, ttl) = random.pick([("PX 500", 500), ("EX 1", 1000), ("PX 3000", 3000)])
+    shard.acknowledging = [1]
+    shard.rig.push(
+      shard.client, "SET a 1", "SET lock me \(isLock ? "NX " : "")\(option)", "SET b 1")
+    #expect(shard.run(for: pause).isEmpty)
+    shard.acknowledging = [1, 2]
+    let isRefused = isLock && pause * 10 > ttl * 7
+    #expect(shard.run(for: 100) == ["+OK", isRefused ? "-UNCERTAIN" : "+OK", "+OK"])
+  }
+
   /// The wait can end before the sentinels mark an isolated master as down.
   @Test(arguments: [([], [], false), ([], [1], false), ([1], [], true), ([], [1, 2], true)])
   func anUnconfirmedLoginFailsIfEveryRunningReplicaLacksIt(
@@ -205,6 +231,15 @@ import Testing
     #expect(shard.send("SET a 1", for: 1500).isEmpty)
     shard.acknowledging = [1]
     #expect(shard.run(for: 200) == ["+OK"])
+  }
+
+  /// `WAIT` counts a replica without a TCP port, whose line has no valid address.
+  @Test func portlessReplicasConfirmNoWrite() {
+    let shard = InSyncShard(replicas: [1])
+    shard.acknowledging = [0]
+    #expect(shard.send("SET a 1", for: 200).isEmpty)
+    shard.acknowledging = [0, 1]
+    #expect(shard.run(for: 100) == ["+OK"])
   }
 
   @Test func aPausedMasterIsNoShortageOfReplicas() {

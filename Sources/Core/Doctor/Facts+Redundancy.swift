@@ -9,6 +9,12 @@ extension DeploymentFacts {
     return placement.isAtRisk ? placement : nodeRisk ?? placement
   }
 
+  /// The problem and its fix, if the quorum is so low that losing one host would stop writes.
+  var lowQuorumRefusal: String? {
+    guard case .atRisk(let reason, let advice) = layout.quorumRisk(writeRule) else { return nil }
+    return "The sentinels' quorum is too low: \(reason). \(advice)"
+  }
+
   private var layout: ServerLayout {
     guard let cluster else {
       let quorum = reachableSentinels.compactMap { $0.number("quorum") }.max() ?? 0
@@ -17,6 +23,7 @@ extension DeploymentFacts {
       let isolated = isolatedSentinels.map(\.nodeAddress)
       var voters = ServerLayout.Voters(
         ready: ready, knownCount: sentinels.count, quorum: Int(quorum))
+      voters.quorumMin = reachableSentinels.compactMap { $0.number("quorum") }.min().map { Int($0) }
       // NOQUORUM names no peers, so assume that the sentinel is cut off in both directions.
       for sentinel in ready {
         let peers = isolated.contains(sentinel) ? ready : isolated

@@ -185,7 +185,7 @@ extension DeploymentFacts {
       "Writes would fail, because Holdfast cannot confirm them. \($0) on every node, or set "
         + "durability.mode: async."
     }
-    return barrier + [TransactionReplay.warning(about: nodes)].compactMap { $0 }
+    return barrier + [TransactionReplay.warning(about: nodes), lowQuorumRefusal].compactMap { $0 }
   }
 
   /// Whether only Holdfast, sentinels and replicas are known to be connected to the masters.

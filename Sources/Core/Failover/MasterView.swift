@@ -34,6 +34,11 @@
   package var roster: ReplicaRoster?
   /// The same for a cluster's shard.
   var shardReplicas: ShardReplicas?
+  /// How many of the listed replicas are in their first synchronization.
+  var newReplicaCount = 0
+  /// Whether the master has a replica without a TCP port. `WAIT` counts it, but no failover can
+  /// promote it.
+  package var hasPortlessReplica = false
   /// No write waits for these connections.
   package var staleReplicaConnections = StaleReplicaConnections()
   /// How many promotable replicas were up and replicating when last checked; nil if unknown.

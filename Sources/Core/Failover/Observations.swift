@@ -158,6 +158,9 @@ package struct ReplicaRecord: Hashable, Sendable {
   /// Whether Sentinel might promote it.
   package var isPromotable: Bool { priority > 0 && !flags.isDown }
 
+  /// Whether it has reported no data from a master.
+  var isEmpty: Bool { !isLinkedToMaster && offset <= 1 }
+
   /// Whether it is replicating. For a node that is down, Sentinel keeps reporting its last link
   /// status.
   package var isFollowing: Bool { isLinkedToMaster && !flags.isDown }
@@ -284,6 +287,8 @@ package struct NodeIdentity: Hashable, Sendable {
   package var replicaCount: Int
   /// For a master, its replicas, including those that are still synchronizing.
   package var replicas: [ConnectedReplica] = []
+  /// For a master, whether it has a replica without a TCP port, which ``replicas`` omits.
+  package var hasPortlessReplica = false
   /// For a master, the offset of the first byte that it can still send in a partial resync.
   package var backlogOffset: UInt64 = 0
   /// For a master, whether `min-replicas-to-write` is set.

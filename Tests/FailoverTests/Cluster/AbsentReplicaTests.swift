@@ -39,7 +39,7 @@ struct AbsentReplicaTests {
     disconnect(answering: failure)
     #expect(try isAwaited(after: 200))
     #expect(try !isAwaited(after: 600))
-    #expect(try isAwaited(after: 100, hasHolder: false))
+    #expect(try isAwaited(after: 100, hasHolder: false) == (failure == .timedOut))
   }
 
   @Test func leavesWhileTheMasterListsAnotherReplicaTwice() throws {

@@ -192,8 +192,9 @@ import Testing
     for number in answering { driver.poll(number, names: Self.a, replicas: Self.replicas) }
   }
 
-  @Test mutating func aSilentReplicaLeavesTheInSyncSetUntilItAnswers() {
-    start()
+  @Test(arguments: [0, 600] as [Int64])
+  mutating func aSilentReplicaLeavesTheInSyncSetUntilItAnswers(limit: Int64) {
+    start(limit: limit)
     driver.nodes[Self.c] = .frozen
     #expect(!isConfirmed(by: [Self.b]))
     awaitReplicas()
@@ -212,11 +213,12 @@ import Testing
     #expect(!isConfirmed(by: []))
   }
 
-  @Test(arguments: [(600, [1]), (0, [1, 2, 3])] as [(Int64, [Int])])
-  mutating func aSilentReplicaStaysWithoutAMajorityOrTheSetting(limit: Int64, answering: [Int]) {
+  @Test(arguments: [0, 600] as [Int64]) mutating func aSilentReplicaStaysWithoutAMajority(
+    limit: Int64
+  ) {
     start(limit: limit)
     driver.nodes[Self.c] = .frozen
-    awaitReplicas(answering: answering)
+    awaitReplicas(answering: [1])
     #expect(!isConfirmed(by: [Self.b]))
   }
 }

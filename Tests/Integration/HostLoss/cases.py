@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
 
+import absent_replicas
 import cut_off_logout
 import damaged_starts
 import event_check
@@ -139,6 +140,10 @@ def _only_addresses(plain: Setup) -> Iterator[tuple[str, Case]]:
         for title, step in {**steps, "switchover": fault_pairs.Step(host_faults.switchover, 0)}.items():
             plan = fault_pairs.Plan((0, 1, 2), (step,), spreads_masters=False)
             yield f"only addresses, {name}, {title}", Case(partial(fault_pairs.check, plan), setup, None)
+        if not plain.is_cluster:
+            yield f"only addresses, {name}, cut link", Case(
+                absent_replicas.cut_link, replace(plain, replicas=replicas), None)
+            yield f"{name} and a quorum of one", Case(absent_replicas.low_quorum, setup, None)
         for title in "kill", "crash and restart, busy disk":
             yield f"only addresses, {name}, unguarded {title}", Case(
                 partial(event_check.check, EVENTS[title]), replace(plain, replicas=replicas), None)
@@ -175,22 +180,20 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     yield "partial partition", Case(partial_partition, plain)
     yield "lost replica", Case(lost_replica, plain)
     yield "returned replica", Case(returned_replica, plain)
-    sick = {"slow replica": Case(
-        slow_replicas.throttled, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))}
+    slow = Case(slow_replicas.throttled, replace(plain, timeout_milliseconds=topology.SERVER_TIMEOUT_MILLISECONDS))
     if plain.is_cluster:
-        yield "barred sibling", Case(slow_replicas.barred_sibling, sick["slow replica"].setup)
+        yield "barred sibling", Case(slow_replicas.barred_sibling, slow.setup)
     else:
         yield "shared address", Case(shared_address, plain)
         yield "shared address, late", Case(partial(shared_address, joins_late=True), plain)
-        yield "replica restarts as a master", Case(unsaved_role.from_append_only_file, sick["slow replica"].setup)
+        yield "replica restarts as a master", Case(unsaved_role.from_append_only_file, slow.setup)
         yield "replica restarts as a master, snapshot", Case(unsaved_role.from_snapshot, plain)
-        sick["replica cut from its master"] = Case(slow_replicas.cut_from_master, plain)
+        yield "replica cut from its master", Case(slow_replicas.cut_from_master, plain)
         for name, lossy in ("leader", slow_replicas.lossy_leader), ("voter", slow_replicas.lossy_voter):
-            yield f"lossy {name}", Case(lossy, replace(sick["slow replica"].setup, uses_acls=True))
-    for name, case in sick.items():
-        yield name, case
-        yield f"control, {name} without avoidance", replace(
-            case, init_options=("--no-avoid-slow-nodes",), control_symptom=slow_replicas.AWAITED)
+            yield f"lossy {name}", Case(lossy, replace(slow.setup, uses_acls=True))
+    yield "slow replica", slow
+    yield "control, slow replica without avoidance", replace(
+        slow, init_options=("--no-avoid-slow-nodes",), control_symptom=slow_replicas.AWAITED)
     for load in traffic_peaks.LOADS:
         yield f"traffic peak, {load}", Case(partial(traffic_peaks.check, load), plain)
     yield "lost master", Case(lost_master, plain)
@@ -258,6 +261,8 @@ QUICK = (
     "sentinel: unanswered DEL",
     "sentinel: only addresses, one replica, unguarded kill",
     "cluster: only addresses, one replica, unguarded kill",
+    "sentinel: only addresses, one replica, cut link",
+    "sentinel: two replicas and a quorum of one",
     "cluster: lost replica",
     "sentinel: returned replica",
     "sentinel: shared address",

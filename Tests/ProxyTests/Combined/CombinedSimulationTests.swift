@@ -46,7 +46,8 @@ import Testing
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func singleFaults(mode: Scenario.Mode) async {
-    // The first seeds that reach the known faults, and that cut off a replica.
+    // These reach the known faults, a replica that loads slowly, and one that is cut off with a
+    // quorum of the sentinels.
     let revealing: [UInt64] = mode == .sentinel ? [29, 150, 219] : [3, 17, 71]
     let fixed: [UInt64] = Array(1...(TestRun.isFull ? 100 : 8))
     var coverage = Coverage()
@@ -56,8 +57,9 @@ import Testing
         Scenario(seed: seed, mode: mode, setup: .singleFaults, variesLayout: true))
     }
     coverage.expectReached(
-      KnownFault.allCases.filter { mode == .sentinel || $0 != .minorityQuorum }
-        .map { "\($0): \($0.symptom)" } + ["fault isolateReplica"],
+      KnownFault.allCases.filter { mode == .cluster || $0 != .cutShardReplica }.map {
+        "\($0): \($0.symptom)"
+      } + ["fault isolateReplica"],
       by: "single faults (\(mode))")
   }
 
@@ -152,8 +154,7 @@ extension KnownFault {
   /// The worst rule that the fault breaks.
   fileprivate var symptom: Finding.Rule {
     switch self {
-    case .minorityQuorum: .lostWrite
-    case .loadingReplica, .silentReplica: .longPause
+    case .cutShardReplica: .longPause
     case .releasedWriters: .refusedPage
     }
   }

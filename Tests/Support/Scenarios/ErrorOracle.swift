@@ -45,8 +45,11 @@ extension ScenarioRun {
     let isDisturbed = !situation.isCalm
     let lacksReplica = isDisturbed || !situation.hasReplica
     // Sentinel closes the connections of the nodes that it reconfigures.
+    let isReconfigured =
+      situation.has(.switchover)
+      || situation.has(.isolateReplica) && scenario.layout.isQuorumOnOneHost
     let mayLoseReplies =
-      situation.mayBreakConnections || scenario.mode == .sentinel && situation.has(.switchover)
+      situation.mayBreakConnections || scenario.mode == .sentinel && isReconfigured
     let mayGiveUp =
       hasTimedOut(exchange) || isFailoverImpossible(situation) && mayKnowOfLoss(exchange)
       || isSuperseded(exchange)

@@ -27,9 +27,23 @@ extension ScenarioRun {
       faults.count == 1, faults[0].kind.impairsReplica,
       !scenario.rounds[..<index].joined().contains(where: \.isPermanent),
       let pause = longestPause(from: rounds[index].start...rounds[index].settled),
-      pause.milliseconds > pauseMillisecondsMax
+      pause.milliseconds > pauseMillisecondsMax(for: faults[0].kind)
     else { return nil }
     return Finding(.longPause, "\(pause.milliseconds) ms for \(faults[0]), from", pause.first)
+  }
+
+  /// The table of "The in-sync set" in guides/durability.md.
+  private func pauseMillisecondsMax(for fault: Scenario.Fault.Kind) -> Int64 {
+    let layout = scenario.layout
+    let isOutranked = scenario.settings.replicas > 1 && !layout.priorities.contains(10)
+    switch (scenario.mode, fault) {
+    case (_, .killReplica): return pauseMillisecondsMax
+    case (.sentinel, .isolateReplica) where layout.isQuorumOnOneHost: return .max
+    case (.sentinel, _):
+      return pauseMillisecondsMax + (isOutranked && fault != .lagReplica ? 0 : 500)
+    default:
+      return pauseMillisecondsMax + (isOutranked ? 0 : scenario.timers.failureMilliseconds * 3 / 2)
+    }
   }
 
   func longestPause(from period: ClosedRange<Int64> = .min ... .max)

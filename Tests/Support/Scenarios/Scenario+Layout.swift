@@ -41,6 +41,8 @@ extension Scenario {
     var majority: Int { sentinelCount / 2 + 1 }
     /// The most sentinels that one host has.
     var sentinelsPerHostMax: Int { (sentinelCount + 2) / 3 }
+    /// Whether one host's sentinels can promote its replica when they return from a partition.
+    var isQuorumOnOneHost: Bool { quorum <= sentinelsPerHostMax }
 
     package var description: String {
       "quorum \(quorum) of \(sentinelCount)"

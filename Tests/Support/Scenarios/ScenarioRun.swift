@@ -10,8 +10,6 @@ package struct ScenarioRun: Sendable {
     package var masterKilled: Int64?
     /// Whether the daemon requested a fast failover.
     package var hadFastFailover = false
-    /// Whether another node was the first shard's master afterward. Only the simulators set it.
-    package var hasNewMaster = false
     /// When the faults had ended and the servers agreed again.
     package var settled = Int64.max
     /// When the apps were served again, or the test stopped waiting for that.

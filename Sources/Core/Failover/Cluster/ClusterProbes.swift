@@ -42,6 +42,10 @@ struct ClusterProbes {
 
   func result(at address: NodeAddress?) -> Result { self[address]?.result ?? .unknown }
 
+  func isLoading(_ member: ClusterMember) -> Bool {
+    if case .failed(let failure) = result(at: member.address) { failure.isLoading } else { false }
+  }
+
   /// The last reply with a topology from the node that currently answers at an address.
   func topologyReply(at address: NodeAddress) -> ClusterReply? {
     guard case .answered(let latest) = result(at: address),

@@ -30,6 +30,7 @@ struct ShardPublisher {
   private var impossibleSince: Int64?
   private var replicaChanges = ReplicaChanges()
   private var absentReplicas = AbsentReplicas()
+  private var newReplicas = NewReplicas()
   private var restartWatch = ShardRestartWatch()
 
   var restart: MasterRestart? { restartWatch.restart }
@@ -59,7 +60,7 @@ struct ShardPublisher {
     (masterID, served, sinceMilliseconds, impossibleSince) = (nil, nil, nil, nil)
     (view.isFormerMasterResponsive, restartWatch) = (false, ShardRestartWatch())
     (view.address, view.runID, view.replicaCount) = (nil, nil, 0)
-    (view.shardReplicas, view.availableReplicaCount) = (nil, nil)
+    (view.shardReplicas, view.availableReplicaCount, view.newReplicaCount) = (nil, nil, 0)
     view.staleReplicaConnections = StaleReplicaConnections()
     view.state = .waiting(reason: reason)
   }
@@ -106,11 +107,14 @@ struct ShardPublisher {
       of: master, followers, probes, absentReplicas, slow: input.avoidedReplicas(of: master),
       crowdedHost: input.crowdedHost)
     view.shardReplicas = replicas
+    view.newReplicaCount = newReplicas.count(
+      among: followers.compactMap { $0.listed(probes) }, master: master.address)
     view.staleReplicaConnections = StaleReplicaConnections(of: probes.identity(of: master)) {
       address in followers.first { $0.address == address }.flatMap(probes.identity)
     }
     if let identity = probes.identity(of: master) {
       view.availableReplicaCount = min(replicas.availableCount, identity.replicaCount)
+      view.hasPortlessReplica = identity.hasPortlessReplica
       settledOffset.observe(identity.offset, at: input.now)
     }
     let isContinuing = wasServing && !isNewGeneration

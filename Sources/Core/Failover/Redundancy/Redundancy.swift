@@ -37,7 +37,10 @@ package enum Redundancy: Sendable, Equatable {
   ) {
     var risks = [layout.obstacle?.risk, layout.unannouncedRisk(rule)]
     risks += layout.shards.map { $0.risk(rule, host) }
-    risks += [layout.voterRisk(host), layout.electionRisk(rule), layout.slowNodeRisk]
+    risks += [
+      layout.voterRisk(host), layout.quorumRisk(rule, host), layout.electionRisk(rule),
+      layout.slowNodeRisk,
+    ]
     if let risk = risks.compactMap({ $0 }).first {
       self = risk
     } else if rule.isProtective {
@@ -120,6 +123,24 @@ extension ServerLayout {
         + "\(noun), and a failover needs \(voters.neededCount)", advice: advice)
   }
 
+  /// Writes wait for a lost replica while the sentinels that were lost with it could promote it.
+  package func quorumRisk(
+    _ rule: Redundancy.WriteRule, _ host: (NodeAddress) -> String = Redundancy.host(of:)
+  ) -> Redundancy? {
+    guard case .inSync = rule, let quorum = voters.quorumMin else { return nil }
+    let majority = voters.knownCount / 2 + 1
+    let hosts = shards.flatMap(\.replicas).filter { $0.priority > 0 }.map { host($0.address) }
+    return hosts.sorted().first { candidate in
+      let count = voters.ready.count { host($0) == candidate }
+      return count >= quorum && voters.knownCount - count >= majority
+    }.map {
+      .atRisk(
+        reason: "losing \($0) would stop writes, because with a quorum of \(quorum), that host "
+          + "could promote its own replica when it returns",
+        advice: "Set the quorum to \(majority) on every sentinel, with SENTINEL SET.")
+    }
+  }
+
   /// Enough sentinels survive each loss, but one of them must also be able to collect their votes.
   private func partitionRisk(_ host: (NodeAddress) -> String) -> Redundancy? {
     for lost in voters.ready.map(host) {
@@ -197,6 +218,7 @@ extension ServerLayout.Shard {
     let absent = behind.filter { !$0.isConnected }
     return absent.isEmpty
       ? "Wait for \(names(behind)) to catch up."
-      : "Restore \(names(absent)) (down or not replicating)."
+      : "Restore \(names(absent)) (down or not replicating), or remove a retired replica as "
+        + "guides/nodes.md in the manual describes."
   }
 }

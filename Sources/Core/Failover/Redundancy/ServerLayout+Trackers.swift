@@ -17,6 +17,7 @@ extension ServerLayout {
     var voters = Voters(
       ready: ready.map(announcedAddress), knownCount: set.knownIDs.count,
       quorum: set.neededCount(input.votes))
+    voters.quorumMin = input.votes.map(\.quorum).min()
     for record in ready {
       let unreachable = ready.filter { !record.reaches($0) }
       voters.unreachablePeers[announcedAddress(record)] = unreachable.map(announcedAddress)

@@ -32,6 +32,8 @@ package struct ServerLayout: Sendable, Equatable {
     let ready: [NodeAddress]
     let knownCount: Int
     let neededCount: Int
+    /// The lowest quorum of any sentinel; nil in a cluster.
+    package var quorumMin: Int?
     /// For each ready sentinel, the ready peers that it cannot ask for their votes.
     package var unreachablePeers: [NodeAddress: [NodeAddress]] = [:]
 

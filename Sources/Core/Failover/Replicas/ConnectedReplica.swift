@@ -9,15 +9,19 @@ package struct ConnectedReplica: Hashable, Sendable {
   /// The time since its last acknowledgement; 0 unless it is online.
   private var lagSeconds: UInt32 = 0
 
-  package init(address: NodeAddress, offset: UInt64?) {
-    (self.address, self.offset) = (address, offset)
+  package init(address: NodeAddress, offset: UInt64?, lagSeconds: UInt32 = 0) {
+    (self.address, self.offset, self.lagSeconds) = (address, offset, lagSeconds)
   }
 
-  /// Parses a line such as `slave0:ip=...,port=...,state=online,offset=...`; nil for other lines.
+  /// Whether this field of `INFO replication` describes a replica.
+  package static func isField(_ name: ArraySlice<UInt8>) -> Bool {
+    name.starts(with: "slave".utf8) && name.last.map { (48...57).contains($0) } == true
+  }
+
+  /// Parses a line such as `slave0:ip=...,port=...,state=online,offset=...`. Returns nil for other
+  /// lines, and for a replica without a TCP port.
   package init?(name: ArraySlice<UInt8>, value: ArraySlice<UInt8>) {
-    guard name.starts(with: "slave".utf8), let last = name.last, (48...57).contains(last) else {
-      return nil
-    }
+    guard Self.isField(name) else { return nil }
     let fields = value.split(separator: UInt8(ascii: ","))
     func field(_ prefix: String) -> String {
       let found = fields.first { $0.starts(with: prefix.utf8) } ?? []

@@ -52,7 +52,7 @@ extension MasterView {
   ///
   /// - Parameter configured: `durability.minReplicas`; nil derives it from the deployment.
   package func minReplicas(_ configured: Int?) -> Int {
-    configured ?? Redundancy.minReplicas(listed: listedReplicaCount ?? .max)
+    configured ?? Redundancy.minReplicas(listed: (listedReplicaCount ?? .max) - newReplicaCount)
   }
 
   /// How many promotable replicas the servers list, dead or alive; nil if that is not known.
@@ -65,7 +65,7 @@ extension MasterView {
 
   /// Whether a replica is excluded from failovers by its configuration.
   package var hasUnpromotableReplica: Bool {
-    roster?.hasUnpromotable ?? shardReplicas?.hasUnpromotable ?? false
+    hasPortlessReplica || roster?.hasUnpromotable ?? shardReplicas?.hasUnpromotable ?? false
   }
 
   /// Whether a replica that is not excluded from failovers has acknowledged this offset.

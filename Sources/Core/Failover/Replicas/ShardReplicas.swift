@@ -6,9 +6,9 @@
 /// offset stands for election first (`cluster.c`, `clusterGetSlaveRank`). A replica that lacks a
 /// write therefore loses to one that has it.
 ///
-/// With in-sync durability, a replica is left out immediately if it refuses a connection, is in a
-/// full resync or was the master. One that is loading or joining is left out once a majority of the
-/// masters confirms that it was not promoted. A slow one is left out while it stays connected.
+/// With in-sync durability, a replica is absent (``ReplicaCondition``) if it refuses a connection,
+/// is loading or was the master. One that has disconnected and does not answer is behind once a
+/// majority of the masters confirms that it was not promoted. So is one that lags or is slow.
 ///
 /// A host with most of the masters can hold an election alone when it is cut off, and its replica
 /// then has no rival. So writes wait for that replica, unless it is down or out of service. The
@@ -19,7 +19,7 @@ struct ShardReplicas: Sendable, Equatable {
     var isPromotable: Bool
     /// A majority of the masters has marked it as failed, or its process is gone.
     var isDown: Bool
-    /// The node is a former master, or a replica that reports a broken or indirect link.
+    /// The node is a former master, or a replica that is loading or has no direct link.
     var isDetached: Bool
     /// It does not answer, and the masters have confirmed that it was not promoted.
     var isLost = false
@@ -67,8 +67,10 @@ struct ShardReplicas: Sendable, Equatable {
       {
         return member
       }
-      member.isDetached = member.isDetached || node.map(Self.isDetached) == true
       member.isLost = absent.isPromotionRuledOut(follower) && probes.failure(of: follower) != nil
+      member.isDetached =
+        member.isDetached || node.map(Self.isDetached) == true
+        || member.isLost && probes.isLoading(follower)
       member.isSlow = !member.isOnCrowdedHost && follower.address.map(slow.contains) == true
       return member
     }
@@ -97,7 +99,7 @@ struct ShardReplicas: Sendable, Equatable {
   private static func isOutOfService(
     _ replica: ClusterMember, from master: ClusterMember, _ probes: ClusterProbes
   ) -> Bool {
-    if case .failed(let failure) = probes.result(at: replica.address) { return failure.isLoading }
+    if probes.isLoading(replica) { return true }
     guard let node = probes.identity(of: replica), let source = probes.identity(of: master) else {
       return false
     }
@@ -133,32 +135,34 @@ struct ShardReplicas: Sendable, Equatable {
   ) -> ReplicaCoverage {
     let online = connected.filter { $0.offset != nil }
     let holderCount = promotableCount(among: online.filter { $0.hasReached(offset) }, online)
-    // A replica that has disconnected may have won an election, or be on the other side of a
-    // partition. The master can also list it under another address.
-    let unknownCount = online.count { replica in !members.contains { $0.address == replica.address }
-    }
-    let absent = members.filter { member in
-      member.isAvailable && !member.isDetached
-        && !(member.isLost && holderCount > 0)
-        && !online.contains { $0.address == member.address }
-    }
-    var hasHealthyHolder: Bool {
-      members.contains { member in
-        member.isAvailable && !member.isSlow
-          && online.contains { $0.address == member.address && $0.hasReached(offset) }
-      }
+    let hasHealthyHolder = members.contains { member in
+      member.isAvailable && !member.isSlow
+        && online.contains { $0.address == member.address && $0.hasReached(offset) }
     }
     // Waiting for the replicas that keep up also covers the failure of the first election.
     let awaited = online.filter { replica in
       let member = members.first { $0.address == replica.address }
-      let mustKeepUp = member?.isOnCrowdedHost == true && replica.hasAcknowledged
-      return !replica.hasReached(offset)
-        && (holderCount == 0 || mustKeepUp || replica.hasReached(earlierOffset))
-        && member.map { $0.isAvailable && !($0.isSlow && hasHealthyHolder) } ?? true
+      guard !replica.hasReached(offset), member?.isAvailable != false else { return false }
+      let isBehind =
+        !replica.hasReached(earlierOffset) || member?.isSlow == true && hasHealthyHolder
+      let condition: ReplicaCondition =
+        !replica.hasAcknowledged ? .absent : isBehind ? .behind : .current
+      return condition.isAwaited(
+        isOutranked: holderCount > 0 && member?.isOnCrowdedHost != true, isMasterUp: !isClusterDown)
+    }
+    // A replica that has disconnected may have won an election, or be on the other side of a
+    // partition. The master can also list it under another address.
+    let disconnected = members.filter { member in
+      let condition: ReplicaCondition =
+        member.isDown || member.isDetached ? .absent : member.isLost ? .behind : .current
+      return member.isPromotable && !online.contains { $0.address == member.address }
+        && condition.isAwaited(isOutranked: holderCount > 0, isMasterUp: true)
+    }
+    let unknownCount = online.count { replica in !members.contains { $0.address == replica.address }
     }
     let missing =
       awaited.map { Optional($0.address) }
-      + (absent.count > unknownCount ? absent.map(\.address) : [])
+      + (disconnected.count > unknownCount ? disconnected.map(\.address) : [])
     return ReplicaCoverage(
       holderCount: holderCount,
       missing: missing.map { .init(name: $0?.description ?? "a replica", isDown: false) })

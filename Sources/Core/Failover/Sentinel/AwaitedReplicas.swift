@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The sentinels' records can be ten seconds old, so replicas are probed when writes wait for them.
-/// One that is not replicating can then leave the in-sync set. With host loss detection, so can one
-/// that does not answer.
+/// One that is not replicating or does not answer can then leave the in-sync set.
 extension TrackerInput {
   /// The replicas to probe when writes wait: those that Sentinel has not marked as down, and those
   /// in a full synchronization, which it may not have discovered yet.
@@ -14,23 +13,24 @@ extension TrackerInput {
   /// The replicas that report no direct link to the master, including those that have restarted as
   /// masters. They are probed until they have one. During a failover, such a report may precede the
   /// replica's promotion, so the result is empty.
-  var detachedReplicas: [NodeAddress: ReplicaRoster.Rank] {
+  var detachedReplicas: Set<NodeAddress> {
     guard view.isServing, failover == nil, promotion == nil, nodes.mayHaveDetachedReplica else {
-      return [:]
+      return []
     }
-    return awaitedReplicas.reduce(into: [:]) { ranks, replica in
-      guard let identity = nodes[replica]?.identity,
-        identity.isDetachedReplica || identity.isStandalone || isChained(identity, at: replica)
-      else { return }
-      ranks[replica] = ReplicaRoster.Rank(
-        priority: priority(of: identity, at: replica), offset: identity.offset)
+    return Set(awaitedReplicas).filter { replica in
+      guard let identity = nodes[replica]?.identity else { return false }
+      return identity.isDetachedReplica || identity.isStandalone || isChained(identity, at: replica)
     }
   }
 
-  /// A master reports no priority, so Sentinel keeps the priority that it last read.
-  private func priority(of node: NodeIdentity, at address: NodeAddress) -> Int {
-    guard node.isMaster else { return node.priority }
-    return ReplicaLists(self).ofMaster?.first { $0.address == address }?.priority ?? node.priority
+  /// Whether a replica's own restart explains its missing link. Otherwise the master may be the
+  /// node that is cut off.
+  func hasRestarted(_ replica: NodeAddress) -> Bool {
+    guard let identity = nodes[replica]?.identity else { return false }
+    return identity.isStandalone
+      || sentinels.reachable.contains {
+        $0.runIDs[replica].map { $0.runID != identity.runID } ?? false
+      }
   }
 
   private func isChained(_ replica: NodeIdentity, at address: NodeAddress) -> Bool {
@@ -41,16 +41,16 @@ extension TrackerInput {
 
   /// The replicas whose last probe got no answer. They are probed until they return.
   var unansweringReplicas: [NodeAddress] {
-    guard configuration.policy.hostLoss != nil, nodes.isAnySilent else { return [] }
+    guard nodes.isAnySilent else { return [] }
     return ReplicaSelection(self).eligible.filter { nodes[$0]?.silentSince != nil }
   }
 
-  /// Those of them that went silent before a majority of the sentinels last answered. Otherwise
-  /// this host and the master may be the ones that are cut off.
+  /// Those of them that went silent before the sentinels last answered. Otherwise this host and
+  /// the master may be the ones that are cut off.
   var lostReplicas: [NodeAddress] {
     unansweringReplicas.filter { replica in
       let since = nodes[replica]?.silentSince ?? .max
-      return votes.count { $0.receivedAt > since } >= sentinels.witnessCount(votes)
+      return isFailoverRuledOut { $0.receivedAt > since }
     }
   }
 }

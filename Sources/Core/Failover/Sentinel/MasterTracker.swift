@@ -21,6 +21,7 @@ package struct MasterTracker: Tracker {
   private var restartWatch = RestartWatch()
   private var silentHosts = SilentHosts()
   private var speeds = NodeSpeeds()
+  private var witnessHistory = WitnessHistory()
   private var repointer = ReplicaRepointer()
   private var timeline = TimelineRecorder()
   private var publisher = ViewPublisher()
@@ -95,7 +96,8 @@ package struct MasterTracker: Tracker {
       formerMaster: formerMaster, promotion: earlyCutOver.promotion, failover: fence.failover,
       promotionFence: fence.promotionFence, noticeFence: fence.notice?.fence, view: publisher.view,
       silentHosts: silentHosts,
-      speeds: speeds, restart: restartWatch.restart(of: election.generation), cachedVotes: votes)
+      speeds: speeds, witnessHistory: witnessHistory,
+      restart: restartWatch.restart(of: election.generation), cachedVotes: votes)
   }
 
   // MARK: Reconciliation
@@ -119,6 +121,7 @@ package struct MasterTracker: Tracker {
     if updateFastFailover(input(votes)) { timeline.fastFailover(input(), &effects) }
     if mayRecount || quorum.isShort { quorum.update(input(votes), &effects) }
     nodes.logForeignNodes(input(votes), &effects)
+    witnessHistory.update(input(votes))
     publisher.update(
       input(votes), liftReason: fence.liftReason, failoverNumber: timeline.count, &effects)
     schedule()
@@ -323,6 +326,7 @@ package struct MasterTracker: Tracker {
     case .ready: break
     case .confirmationWanted: publisher.requestConfirmation(at: now, &effects)
     case .replicasWanted:
+      publisher.replicasWanted(at: now)
       sentinels.refreshReplicaLists(at: now, &effects)
       // Only the master knows a replica that has just joined.
       if let master = view.address { effects.probe(master) }

@@ -65,7 +65,7 @@ struct Scheduler {
     ]
     let unlisted = input.sentinels.own.flatMap { $0.unlistedReplicas(of: input.generation) }
     return Set(involved.compactMap { $0 } + replicas + unlisted + input.unansweringReplicas)
-      .union(input.detachedReplicas.keys)
+      .union(input.detachedReplicas)
       .union(input.generation?.lastIdentity.replicas.repeatedAddresses ?? [])
   }
 

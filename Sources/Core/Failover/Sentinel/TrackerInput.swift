@@ -18,6 +18,7 @@ struct TrackerInput {
   var view = MasterView.initial
   var silentHosts = SilentHosts()
   var speeds = NodeSpeeds()
+  var witnessHistory = WitnessHistory()
   var restart: MasterRestart?
   /// Saves counting the votes again in steps that cannot change them.
   var cachedVotes: Votes?

@@ -210,10 +210,11 @@ extension NodeIdentity {
     needsReplicas = info.infoField("min_slaves_good_slaves") != nil
     // `slave0:ip=...,port=...,state=online,...`
     info.forEachInfoLine { name, value in
-      if let replica = ConnectedReplica(name: name, value: value) { replicas.append(replica) }
-      guard name.starts(with: "slave".utf8), name.last.map({ (48...57).contains($0) }) == true
-      else {
-        return
+      guard ConnectedReplica.isField(name) else { return }
+      if let replica = ConnectedReplica(name: name, value: value) {
+        replicas.append(replica)
+      } else {
+        hasPortlessReplica = true
       }
       let fields = value.split(separator: UInt8(ascii: ","))
       if fields.contains(where: { $0.elementsEqual("state=online".utf8) }) { replicaCount += 1 }

@@ -105,7 +105,7 @@ final class ScenarioSimulation {
       wait(for: "current records") { deployment.areReplicasKnown }
     }
     beforeFaults?(self)
-    let (fastFailovers, master) = (deployment.fastFailoverCount, deployment.nodes(of: 0).master)
+    let fastFailovers = deployment.fastFailoverCount
     run.rounds.append(ScenarioRun.Round(start: now))
     if let event = run.scenario.event {
       let target = target(of: event, inRound: index)
@@ -122,7 +122,6 @@ final class ScenarioSimulation {
     speedUp(until: .max)
     run.rounds[index].settled = now
     run.rounds[index].hadFastFailover = deployment.fastFailoverCount > fastFailovers
-    run.rounds[index].hasNewMaster = deployment.nodes(of: 0).master != master
     while now < run.rounds[index].settled + ScenarioRun.recoveryMilliseconds, !run.hasRecovered {
       advance(within: 250) { false }
     }

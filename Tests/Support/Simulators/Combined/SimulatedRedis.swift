@@ -61,7 +61,8 @@ final class SimulatedRedis: FakeCommands {
     replicas.sorted { $0.key < $1.key }.map { port, replica in
       ConnectedReplica(
         address: node.address(of: port),
-        offset: replica.offset.map { UInt64($0) })
+        offset: replica.offset.map { UInt64($0) },
+        lagSeconds: replica.offset == nil ? 0 : UInt32(clamping: (now - replica.time) / 1000))
     }
   }
 

@@ -61,6 +61,19 @@ struct ReplicaLists {
     return Self.fullest(reachable.filter { $0.master == master && !$0.contains(master) })?.replicas
   }
 
+  /// The promotable replicas of the master in use.
+  var listed: [NewReplicas.Listed] {
+    (ofMaster ?? []).filter { $0.priority > 0 }.map { replica in
+      let isSynchronizing = generation?.lastIdentity.replicas.contains {
+        $0.address == replica.address && !$0.hasAcknowledged
+      }
+      return NewReplicas.Listed(
+        address: replica.address, isReplicating: replica.isLinkedToMaster,
+        isJoining: (replica.isEmpty || isSynchronizing == true)
+          && !replica.flags.contains(.subjectivelyDown))
+    }
+  }
+
   var hasUnidentified: Bool { current.contains { $0.unidentifiedCount > 0 } }
 
   /// Each sentinel's list of the replicas of the master in use.
@@ -153,7 +166,7 @@ struct ReplicaLists {
         addresses: [replica.address] + replica.aliases,
         priority: isPriorityUnknown ? max(100, worstPriority) : replica.priority,
         isDown: replica.flags.contains(.subjectivelyDown) || isStale,
-        isEmpty: !replica.isLinkedToMaster && replica.offset <= 1,
+        isEmpty: replica.isEmpty,
         isFormerMaster: replica.address == generation.previous
           || replica.runID != nil && replica.runID == generation.previousRunID,
         isUnreachable: replica.flags.contains(.disconnected) && replica.runID != nil,

@@ -35,6 +35,8 @@ struct SentinelRecord {
 
   private(set) var knowsMaster = true
   private(set) var report: SentinelReport?
+  /// Its configured quorum, which is kept while it is unreachable.
+  private(set) var quorum = Int.max
   private(set) var restrictionLease = RestrictionLease()
   /// Its name for the master when it last led no failover, with the run id and epoch at that time.
   private(set) var masterName: (address: NodeAddress, runID: String, epoch: UInt64)?
@@ -173,7 +175,7 @@ struct SentinelRecord {
       (knowsMaster, report) = (false, nil)
       return
     }
-    knowsMaster = true
+    (knowsMaster, quorum) = (true, reply.quorum)
     seesObjectivelyDown = reply.flags.contains(.objectivelyDown)
     let runID = reply.failoverState == nil ? reply.runID : nil
     // After a failover, the same name may refer to another process.

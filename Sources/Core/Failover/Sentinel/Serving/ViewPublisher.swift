@@ -23,7 +23,10 @@ struct ViewPublisher {
   private var abort: (reason: String, retryAt: Int64)?
   private var impossibleSince: Int64?
   private var confirmation = VoterConfirmation()
+  private var silentReplicas = SilentReplicas()
+  private var newReplicas = NewReplicas()
 
+  mutating func replicasWanted(at now: Int64) { silentReplicas.reported(at: now) }
   mutating func masterChanged() { (gap, confirmation) = (nil, VoterConfirmation()) }
   mutating func clearAbort() { abort = nil }
 
@@ -64,10 +67,9 @@ struct ViewPublisher {
       heardMilliseconds: acknowledgedAt)
     if next.generation != view.generation { settledOffset = SettledOffset() }
     settledOffset.observe(input.generation?.lastIdentity.offset, at: input.now)
-    next.roster = replicas.roster(majority: input.sentinels.witnessCount(input.votes))
-    next.roster?.markLost(input.lostReplicas)
-    next.roster?.slow = input.avoidedReplicas
-    next.roster?.detached = input.detachedReplicas
+    next.roster = roster(replicas, input, &effects)
+    next.newReplicaCount = newReplicas.count(among: replicas.listed, master: next.address)
+    next.hasPortlessReplica = input.generation?.lastIdentity.hasPortlessReplica ?? false
     next.staleReplicaConnections = StaleReplicaConnections(of: input.generation?.lastIdentity) {
       input.nodes[$0]?.identity
     }
@@ -86,6 +88,20 @@ struct ViewPublisher {
     }
     view = next
     effects.publish(next)
+  }
+
+  private mutating func roster(
+    _ lists: ReplicaLists, _ input: TrackerInput, _ effects: inout Effects
+  ) -> ReplicaRoster? {
+    silentReplicas.update(input, &effects)
+    guard var roster = lists.roster(majority: input.sentinels.witnessCount(input.votes)) else {
+      return nil
+    }
+    roster.isMasterContested = roster.evidence == .current && input.isMasterContested
+    (roster.lost, roster.slow) = (Set(input.lostReplicas), input.avoidedReplicas)
+    (roster.detached, roster.silent) = (input.detachedReplicas, silentReplicas.offsets)
+    roster.restarted = roster.detached.filter(input.hasRestarted)
+    return roster
   }
 
   private mutating func nextState(

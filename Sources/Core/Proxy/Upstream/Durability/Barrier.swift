@@ -171,7 +171,7 @@ struct Barrier {
         return isVoid = isVoid || isRequired
       }
       let acknowledged = progress.replicas.compactMap(\.offset)
-      wasUnanimous = count >= acknowledged.count
+      wasUnanimous = count >= acknowledged.count + progress.portlessCount
       // Exactly `count` replicas have the round's writes, so the lowest of their offsets has too.
       let lowest = wasUnanimous ? acknowledged.min() : nil
       answer?.progress = (offset ?? lowest ?? progress.offset, progress.replicas)
@@ -195,7 +195,7 @@ struct Barrier {
       return nil
     }
     lastCount = answer.count
-    if answer.count > 0, answer.progress?.replicas.count == answer.count {
+    if wasUnanimous, answer.count > 0, answer.progress?.replicas.count == answer.count {
       completeMilliseconds = now
     }
     if answer.hasTimedOut {

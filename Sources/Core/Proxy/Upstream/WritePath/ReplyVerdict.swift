@@ -103,8 +103,10 @@ extension WriteConditions {
   }
 
   /// Whether no replica has confirmed this in-sync write, although a promotable one is up. That is
-  /// the only sign of an isolated master until the servers' timeout has passed.
+  /// the only sign of an isolated master until the servers' timeout has passed. From then on, a
+  /// quorum of the sentinels is missing or has marked it as down.
   private func suggestsIsolation(_ reply: ReplyFacts) -> Bool {
-    reply.isInSyncWrite && reply.progress.reachedCount <= 0 && replication.hasCandidate
+    let isUnanswered = reply.progress.reachedCount <= 0 && replication.hasCandidate
+    return reply.isInSyncWrite && (isUnanswered || replication.isMasterContested)
   }
 }

@@ -78,6 +78,7 @@ struct ReplicationFacts {
   private(set) var hasRoster = false
   private(set) var hasUnpromotable = false
   private(set) var hasCandidate = false
+  private(set) var isMasterContested = false
   private(set) var promotableCount = 0
   /// How many acknowledgements are likely to be enough for a session command's confirmation, and
   /// for the in-sync set. Both are only hints for the first `WAIT`.
@@ -88,8 +89,9 @@ struct ReplicationFacts {
 
   mutating func follow(_ view: MasterView) {
     hasRoster = view.roster != nil
-    hasUnpromotable = view.roster?.hasUnpromotable ?? false
+    hasUnpromotable = hasRoster && view.hasUnpromotableReplica
     hasCandidate = view.hasFailoverCandidate
+    isMasterContested = view.roster?.isMasterContested ?? false
     promotableCount = view.replicaCount
     expectedCount = view.roster?.expectedCount ?? 0
     if view.slowReplicaCount > slowCount { inSyncCount = min(inSyncCount, 1) }
