@@ -11,7 +11,7 @@ import Testing
 struct RecommendationTests {
   private func recommend(
     declining declined: Set<Feature> = [], previous: PreviousSettings = PreviousSettings(),
-    hasSafeRestarts: Bool = false,
+    hasSafeRestarts: Bool = false, answer: Bool = true,
     _ change: (inout DeploymentFacts) -> Void = { _ in }
   ) -> Recommendation {
     var facts = DeploymentFacts()
@@ -29,7 +29,8 @@ struct RecommendationTests {
     var request = SetupRequest(addresses: [])
     request.declined = declined
     (request.previous, request.hasSafeRestarts) = (previous, hasSafeRestarts)
-    return Recommendation(facts, request: request, usesTLS: false)
+    return request.recommend(
+      for: facts, usesTLS: false, ask: { _ in answer })
   }
 
   private func previousFile(_ text: String) throws -> PreviousSettings {
@@ -142,14 +143,29 @@ struct RecommendationTests {
     }
   }
 
-  @Test(arguments: [0, 1, nil]) func hostLossDetectionNeedsAMasterWithoutOtherClients(count: Int?)
-    throws
-  {
-    let result = recommend { $0.nodes[0].directClientCount = count }
-    #expect(result.settings.contains { $0.key == Feature.hostLoss.key } == (count == 0))
+  /// The master's current clients prove nothing, so every host gets the same file.
+  @Test(arguments: [0, 1, nil], [true, false])
+  func hostLossDetectionFollowsOnlyTheOperator(count: Int?, answer: Bool) throws {
+    let result = recommend(answer: answer) { $0.nodes[0].directClientCount = count }
+    #expect(result.settings.contains { $0.key == Feature.hostLoss.key } == answer)
     let previous = try previousFile("failover: {hostLossMilliseconds: 600}")
-    let repeated = recommend(previous: previous) { $0.nodes[0].directClientCount = count }
+    let repeated = recommend(previous: previous, answer: answer) {
+      $0.nodes[0].directClientCount = count
+    }
     #expect(repeated.features.contains(.hostLoss))
+  }
+
+  @Test(arguments: [1, 2]) func aQuorumThatOneHostReachesIsRefused(quorum: Int) {
+    let result = recommend { facts in
+      facts.sentinels = (1...3).map { .init(host: "n\($0)", port: 1) }
+      for index in 0..<3 {
+        facts.sentinels[index].settings = [
+          "down-after-milliseconds": "5000", "quorum": "\(quorum)",
+        ]
+      }
+    }
+    #expect(
+      result.refusals.map { $0.contains("Set the quorum to 2") } == (quorum == 1 ? [true] : []))
   }
 
   @Test(arguments: [("EXISTS", true), ("REPLICAOF", false)])

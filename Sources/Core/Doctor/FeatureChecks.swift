@@ -123,7 +123,8 @@ extension Doctor {
       Finding(
         .advice, "host-loss-off", deployment,
         "if the master's host is lost, requests wait for \(timeout.name)",
-        "\(turnOn(.hostLoss)) on every host. See guides/failover.md in the manual.")
+        "\(turnOn(.hostLoss)) on every host, provided that no app bypasses Holdfast. See "
+          + "guides/failover.md in the manual.")
     ]
   }
 

@@ -13,6 +13,8 @@ package struct Recommendation {
     package let isOn: Bool
     /// What the feature does and costs, or why it is off.
     package let text: String
+    /// Whether it is off, but the operator can choose it.
+    var isOptional = false
   }
 
   package let choices: [Choice]
@@ -27,6 +29,9 @@ package struct Recommendation {
   private(set) var warnings: [String] = []
   /// Why no file may be written for these servers, each with its fix.
   private(set) var refusals: [String] = []
+
+  /// Whether host loss detection is off only because the operator has not chosen it.
+  var offersHostLoss: Bool { choices.contains(where: \.isOptional) }
 
   var features: [Feature] { choices.filter(\.isOn).map(\.feature) }
 
@@ -96,6 +101,13 @@ package struct Recommendation {
     if let reason = request.reasonAgainst(feature) ?? obstacle(to: feature, facts, isChosen) {
       return Choice(feature: feature, isOn: false, text: "\(feature.title): \(reason).")
     }
+    // The master's current clients prove nothing, because an app may connect for each request.
+    if feature == .hostLoss, !isChosen {
+      let text =
+        "\(feature.title): an app that bypasses Holdfast would lose writes whenever a short outage "
+        + "causes a failover. If there is no such app, turn it on for every host (--host-loss)."
+      return Choice(feature: feature, isOn: false, text: text, isOptional: true)
+    }
     let kept = feature == .durability ? keptDurability(request.previous) : nil
     let usual = "\(feature.title) \(feature.tradeOff(in: facts.kind, request.previous))"
     return Choice(feature: feature, isOn: true, text: "\(kept ?? usual) (\(feature.option))")
@@ -131,13 +143,8 @@ package struct Recommendation {
     if feature == .exactlyOnce { return stampObstacle(facts) }
     guard feature == .hostLoss, !isChosen else { return nil }
     let barrier = Feature.barrier(in: facts.kind)
-    if facts.deniedPermissions(of: feature).contains(where: { barrier.contains($0.permission) }) {
-      return "the ACL does not let Holdfast confirm writes"
-    }
-    return facts.isHoldfastOnlyClient
-      ? nil
-      : "the master may have other clients, which would lose writes whenever a short outage causes "
-        + "a failover. `holdfast doctor` offers it once all apps use Holdfast (--host-loss)"
+    return facts.deniedPermissions(of: feature).contains { barrier.contains($0.permission) }
+      ? "the ACL does not let Holdfast confirm writes" : nil
   }
 
   /// The daemon checks this itself, so it needs no setting.

@@ -21,8 +21,20 @@ extension SetupRequest {
   /// Redis delays a first sync by five seconds.
   private static let settlingTimeout = Duration.seconds(15)
 
+  private static let hostLossQuestion =
+    """
+    Host loss detection replaces a master whose host is lost in about a second.
+    An app that bypasses Holdfast would then lose writes in short network outages.
+    Turn it on only if there is no such app, and give the same answer on every host.
+    Turn on host loss detection?
+    """
+
   /// Checks the deployment and writes the configuration. Nothing is written unless the checks pass.
-  package func run(progress: @escaping (String) -> Void) async throws(SetupError) -> SetupResult {
+  ///
+  /// - Parameter ask: Puts a yes-or-no question to the operator.
+  package func run(ask: (String) -> Bool, progress: @escaping (String) -> Void)
+    async throws(SetupError) -> SetupResult
+  {
     let file = try ConfigurationFile(output, mayReplace: replacesConfiguration)
     var request = self
     request.addressMap = try AddressMap(file: file.path)
@@ -31,7 +43,7 @@ extension SetupRequest {
     if listen == nil, !absolutePath(output).hasPrefix("/etc/holdfast/") {
       request.listen = request.previous.socket
     }
-    return try await request.write(file, progress: progress)
+    return try await request.write(file, ask: ask, progress: progress)
   }
 
   private func examine(progress: @escaping (String) -> Void) async throws(SetupError)
@@ -59,11 +71,23 @@ extension SetupRequest {
     return (discovery, facts)
   }
 
+  func recommend(for facts: DeploymentFacts, usesTLS: Bool, ask: (String) -> Bool)
+    -> Recommendation
+  {
+    let usual = Recommendation(facts, request: self, usesTLS: usesTLS)
+    guard usual.offersHostLoss, usual.refusals.isEmpty, !isForGuard,
+      ask(Self.hostLossQuestion)
+    else { return usual }
+    var request = self
+    request.chosen.insert(.hostLoss)
+    return Recommendation(facts, request: request, usesTLS: usesTLS)
+  }
+
   private func write(
-    _ file: ConfigurationFile, progress: @escaping (String) -> Void
+    _ file: ConfigurationFile, ask: (String) -> Bool, progress: @escaping (String) -> Void
   ) async throws(SetupError) -> SetupResult {
     let (discovery, facts) = try await examineWhenSettled(progress: progress)
-    let recommendation = Recommendation(facts, request: self, usesTLS: discovery.target.usesTLS)
+    let recommendation = recommend(for: facts, usesTLS: discovery.target.usesTLS, ask: ask)
     guard recommendation.refusals.isEmpty else { throw SetupError(recommendation.refusalText) }
     let text = ConfigurationText(
       request: self, target: discovery.target, settings: recommendation.settings

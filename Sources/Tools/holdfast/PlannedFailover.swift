@@ -138,8 +138,7 @@ struct PlannedFailover {
   }
 
   static func confirm(change: String) throws {
-    put("\(change)\nContinue? [y/N] ")
-    guard let answer = readLine(), ["y", "yes"].contains(answer.lowercased()) else {
+    guard askYesOrNo("\(change)\nContinue?") else {
       throw Failure("Canceled. Nothing was changed.")
     }
   }

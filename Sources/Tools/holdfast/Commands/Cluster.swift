@@ -25,10 +25,8 @@ struct Cluster: ParsableCommand {
       put(Self.comparison(found))
       guard !found.isTrue("in-use") else { return put("This host already uses it.\n") }
       if !yes {
-        put("All of this host's requests will go to the new cluster.\nContinue? [y/N] ")
-        guard let answer = readLine(), ["y", "yes"].contains(answer.lowercased()) else {
-          throw Failure("Canceled. Nothing was changed.")
-        }
+        try PlannedFailover.confirm(
+          change: "All of this host's requests will go to the new cluster.")
       }
       _ = try common.ask(["HOLDFAST.CLUSTER", "ACCEPT", found.text("node-id")], timeoutSeconds: 30)
       put("Accepted. Check 'holdfast status', and repeat this on the other hosts.\n")

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import Doctor
+import Glibc
 import Setup
 import Wording
 
@@ -60,7 +61,7 @@ struct Init: AsyncParsableCommand {
     @Flag(help: "Leave it to Sentinel to point replicas at a new master.")
     var noRepointReplicas = false
     @Flag(help: "Leave a lost host to the servers' timeout.") var noHostLoss = false
-    @Flag(help: "Detect a lost host even if the master has clients that bypass Holdfast.")
+    @Flag(help: "Detect a lost host. Use this only if no app bypasses Holdfast.")
     var hostLoss = false
     @Flag(help: "State that the Redis hosts are guarded, or delay their restarts.")
     var safeRestarts = false
@@ -165,7 +166,10 @@ struct Init: AsyncParsableCommand {
     }
     let result: SetupResult
     do throws(SetupError) {
-      result = try await request.run { show(clean($0) + "\n") }
+      let isInteractive = isatty(STDIN_FILENO) == 1 && Terminal.output != nil
+      result = try await request.run(ask: { isInteractive && askYesOrNo($0) }) {
+        show(clean($0) + "\n")
+      }
     } catch {
       throw Failure(error.description)
     }

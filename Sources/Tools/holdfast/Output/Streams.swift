@@ -19,3 +19,9 @@ func warn(_ message: String) {
 func writeAll(_ text: String, to descriptor: Int32) {
   Descriptor.write(Array(text.utf8), to: descriptor)
 }
+
+/// Asks a yes-or-no question. Anything but a yes, including the end of the input, means no.
+func askYesOrNo(_ question: String) -> Bool {
+  put("\(question) [y/N] ")
+  return readLine().map { ["y", "yes"].contains($0.lowercased()) } ?? false
+}
