@@ -44,10 +44,10 @@ extension Scenario {
     /// the limit anyway.
     package var brokenRule: Finding.Rule? {
       switch feature {
-      case .fastFailover, .hostLoss, .slowNodes: .longPause
+      case .fastFailover, .hostLoss: .longPause
       case .durability: .lostWrite
       case .exactlyOnce: .forbiddenError
-      case .repointing: nil
+      case .repointing, .slowNodes: nil
       }
     }
 
