@@ -242,6 +242,33 @@ import Testing
     #expect(shard.run(for: 100) == ["+OK"])
   }
 
+  /// The master lists a replica with offset 0 both while it loads and until its first
+  /// acknowledgement. Only the one that loads may be skipped.
+  @Test(arguments: TestRun.seeds(1...12, exploring: 200))
+  func aReplicaIsAskedBeforeItIsSkipped(seed: UInt64) {
+    var random = SeededGenerator(seed: seed)
+    let shard = InSyncShard(replicas: [1], minReplicas: 0)
+    shard.acknowledging = []
+    for _ in 0..<6 {
+      shard.redis.replicas[1] = (nil, shard.rig.now)
+      #expect(shard.send("SET a 1", for: 200) == ["+OK"])
+      shard.redis.replicas[1] = (0, shard.rig.now)
+      let isLoading = random.oneIn(2)
+      _ = shard.run(for: Int64(random.number(in: 0..<1500)))
+      let start = shard.redis.server.log.count
+      var replies = shard.send("SET b 1", for: 0)
+      for _ in 0..<12 where replies.isEmpty {
+        if !isLoading, shard.redis.server.log[start...].contains("WAIT 1 50") {
+          shard.redis.replicas[1] = (shard.redis.offset, shard.rig.now)
+        }
+        replies = shard.run(for: 20)
+      }
+      #expect(replies == ["+OK"])
+      #expect(isLoading || shard.redis.replicas[1]?.offset != 0)
+      if isLoading { #expect(shard.send("SET c 1", for: 40) == ["+OK"], "it is asked only once") }
+    }
+  }
+
   @Test func aPausedMasterIsNoShortageOfReplicas() {
     let shard = InSyncShard(replicas: [1])
     shard.acknowledging = []

@@ -17,6 +17,13 @@ package struct ReplicaCoverage: Sendable, Equatable {
   package init(holderCount: Int = 0, missing: [Missing] = []) {
     (self.holderCount, self.missing) = (holderCount, missing)
   }
+
+  /// Adds a connected replica that needs the write.
+  package mutating func add(missing address: NodeAddress) {
+    let name = "\(address)"
+    guard !missing.contains(where: { $0.name == name }) else { return }
+    missing.append(Missing(name: name, isDown: false))
+  }
 }
 
 extension MasterView {

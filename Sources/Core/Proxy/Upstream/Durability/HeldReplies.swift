@@ -14,6 +14,7 @@ struct HeldReplies {
   private(set) var barrier = Barrier()
   private(set) var conditions = WriteConditions()
   private var lag = ReplicaLag()
+  private var unasked = UnaskedReplicas()
   private(set) var gate = ReplicaGate() { didSet { conditions.lacksReplicas = gate.isClosed } }
   var memory: HeldMemory { didSet { conditions.isMemoryFull = memory.isFull } }
   private let leaseTiming: HostLossTiming?
@@ -54,7 +55,7 @@ struct HeldReplies {
     conditions.follow(view)
     gate.follow(view, after: previous, minReplicas: minReplicas, at: now)
     if view.generation != previous.generation {
-      (lag, conditions.isUnresponsive) = (ReplicaLag(), false)
+      (lag, unasked, conditions.isUnresponsive) = (ReplicaLag(), UnaskedReplicas(), false)
       writeLease = leaseTiming.map { WriteLease($0, isSuccessor: previous.address != nil) }
     }
     writeLease?.follow(view, at: Instant(now))
@@ -235,6 +236,7 @@ struct HeldReplies {
     if let (offset, replicas) = answer?.progress {
       lag.observe(offset: offset, replicas, view, at: now)
     }
+    if let answer { unasked.observe(answer, askedAt: barrier.asked.milliseconds, at: now) }
     let askedAt = Instant(barrier.asked.milliseconds)
     // A shorter probation would let sessions be read from a replaced master, so only a host without
     // a session lease shortens it for held replies.
@@ -315,7 +317,9 @@ struct HeldReplies {
   private func inSyncCoverage(
     of offset: UInt64, _ connected: [ConnectedReplica], _ view: MasterView
   ) -> ReplicaCoverage? {
-    view.inSyncCoverage(of: offset, connected, earlierOffset: lag.earlierOffset)
+    var coverage = view.inSyncCoverage(of: offset, connected, earlierOffset: lag.earlierOffset)
+    for address in unasked.addresses { coverage?.add(missing: address) }
+    return coverage
   }
 
   private mutating func updateGate(_ answer: Barrier.Answer?, _ view: MasterView, at now: Int64) {
