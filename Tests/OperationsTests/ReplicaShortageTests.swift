@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import Failover
 import Proxy
 import Settings
 import Systemd
 import Testing
 
+@testable import Failover
 @testable import Operations
 
 @Suite struct ReplicaShortageTests {
@@ -29,6 +29,18 @@ import Testing
     #expect(shortage(available: 1, minReplicas: 2)?.trouble.part == "durability.minReplicas")
     #expect(shortage(available: 1, minReplicas: 1) == nil)
     #expect(shortage(available: 0, minReplicas: 1, isInSync: false) == nil)
+  }
+
+  /// Writes skip a silent replica seconds before the servers mark it as down.
+  @Test(arguments: [1, 2]) func aSilentOnlyReplicaIsAShortage(count: Int) {
+    var view = MasterView(
+      generation: 1, address: NodeAddress(host: "10.0.0.1", port: 6379), runID: "a",
+      state: .serving(isProvisional: false))
+    let replicas = (1...count).map { NodeAddress(host: "10.0.0.2", port: $0) }
+    view.setHealthyReplicas(replicas, isCluster: false)
+    view.roster?.silent = [replicas[0]: 5]
+    let shortage = ReplicaShortage(TrackerStatus(view: view), Settings().durability)
+    #expect(shortage?.trouble.part == (count == 1 ? "durability.replicas" : nil))
   }
 
   @Test func losingTheMasterDoesNotEndAShortage() {

@@ -26,7 +26,9 @@ struct ReplicaShortage: Equatable {
       if !view.isServing || view.availableReplicaCount == nil {
         guard let last, let master = last.masters[index] else { continue }
         (masters[index], minReplicas) = (master, max(minReplicas, last.minReplicas))
-      } else if !isAlone, view.lacksReplicas(minReplicas: max(1, required)) {
+      } else if !isAlone,
+        view.hasOnlySilentReplicas || view.lacksReplicas(minReplicas: max(1, required))
+      {
         (masters[index], minReplicas) = (view.address, max(minReplicas, required))
       }
     }

@@ -31,6 +31,11 @@ struct ClusterNodeTableTests {
     #expect(nodes[1].isSuspected && !nodes[1].isFailed && nodes[2].isFailed)
   }
 
+  @Test func ignoresPongTimesFromGossip() throws {
+    let nodes = try #require(parse(Self.sample.replacing("- 1 2 3", with: "- 0 2000 3"))).nodes
+    #expect(nodes.map(\.pongMilliseconds) == [nil, 2, nil])
+  }
+
   @Test func readsMigrationTargets() throws {
     #expect(try #require(parse(Self.sample)).myself?.migrationTargets == [200: Self.ids[3]])
     let importing = try #require(parse(Self.sample.replacing("->-", with: "-<-")))

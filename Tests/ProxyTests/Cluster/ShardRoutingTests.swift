@@ -140,8 +140,11 @@ import Testing
     rig.send(client, "HOLDFAST.DURABILITY REPLICATED TIMEOUT 100")
     rig.send(client, "SET {b} 1", "SET {a} 1")
     rig.advance(200)
-    #expect(cluster.reports.contains(.staleView(shard: 2)))
-    #expect(!cluster.reports.contains(.staleView(shard: 0)))
+    let shards = cluster.reports.compactMap { report -> Int? in
+      guard case .link(let shard, let link) = report else { return nil }
+      return link.event == .replicasWanted ? shard : nil
+    }
+    #expect(Set(shards) == [2])
   }
 
   @Test func theBarrierWritesAKeyOfItsShard() {

@@ -46,8 +46,8 @@ import Testing
 
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func singleFaults(mode: Scenario.Mode) async {
-    // These reach the known faults, a replica that loads slowly, and one that is cut off with a
-    // quorum of the sentinels.
+    // These reach the known faults, a replica that loads slowly, one that is cut off with a quorum
+    // of the sentinels, and a shard's only replica that receives nothing.
     let revealing: [UInt64] = mode == .sentinel ? [29, 150, 219] : [3, 17, 71]
     let fixed: [UInt64] = Array(1...(TestRun.isFull ? 100 : 8))
     var coverage = Coverage()
@@ -57,9 +57,7 @@ import Testing
         Scenario(seed: seed, mode: mode, setup: .singleFaults, variesLayout: true))
     }
     coverage.expectReached(
-      KnownFault.allCases.filter { mode == .cluster || $0 != .cutShardReplica }.map {
-        "\($0): \($0.symptom)"
-      } + ["fault isolateReplica"],
+      KnownFault.allCases.map { "\($0): \($0.symptom)" } + ["fault isolateReplica"],
       by: "single faults (\(mode))")
   }
 
@@ -154,7 +152,6 @@ extension KnownFault {
   /// The worst rule that the fault breaks.
   fileprivate var symptom: Finding.Rule {
     switch self {
-    case .cutShardReplica: .longPause
     case .releasedWriters: .refusedPage
     }
   }

@@ -3,8 +3,6 @@
 /// A fault of the product that the oracles find, and that is not fixed yet. Tests record its
 /// findings as known issues. Delete a case with its fix.
 package enum KnownFault: CaseIterable, Sendable {
-  /// Writes wait for a shard's only replica while it receives nothing, but answers the other nodes.
-  case cutShardReplica
   /// A turn that ends without a change releases its route's waiters together, whose saves then
   /// conflict.
   case releasedWriters
@@ -21,15 +19,8 @@ extension ScenarioRun {
 
   /// Returns nil unless the finding has all the marks of a known fault.
   private func knownFault(behind finding: Finding) -> KnownFault? {
-    guard let exchange = finding.exchange else { return nil }
-    if finding.rule == .refusedPage {
-      return followsUnchangedTurn(exchange) ? .releasedWriters : nil
-    }
-    guard finding.rule == .longPause, scenario.event == nil, scenario.mode == .cluster,
-      scenario.settings.replicas == 1,
-      let index = rounds.lastIndex(where: { $0.start <= exchange.sent })
-    else { return nil }
-    return scenario.rounds[index][0].kind == .lagReplica ? .cutShardReplica : nil
+    guard let exchange = finding.exchange, finding.rule == .refusedPage else { return nil }
+    return followsUnchangedTurn(exchange) ? .releasedWriters : nil
   }
 
   /// Whether this page, or one that overlapped it, had waited for a form that changed nothing.

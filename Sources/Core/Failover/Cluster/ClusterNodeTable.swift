@@ -42,6 +42,9 @@ package struct ClusterNode: Sendable, Equatable {
   package var allowsFailover = true
   /// Whether the reporting node has a cluster bus connection to it.
   package var isConnected = true
+  /// When the reporting node last received a pong from it, by that node's clock. Nil if the time
+  /// comes from a third node's gossip, which has whole seconds (`clusterProcessGossipSection`).
+  package var pongMilliseconds: Int64?
 
   package init(id: String, address: NodeAddress?) {
     self.id = id
@@ -85,6 +88,8 @@ package struct ClusterNodeTable: Sendable, Equatable {
 
   /// The reporting node's own line.
   package var myself: ClusterNode? { nodes.first(where: \.isMyself) }
+
+  subscript(id: String) -> ClusterNode? { nodes.first { $0.id == id } }
 
   /// Whether any slot is assigned.
   package var hasSlots: Bool { nodes.contains { !$0.slots.isEmpty } }
@@ -138,6 +143,7 @@ package struct ClusterNodeTable: Sendable, Equatable {
     node.isSuspected = flags.contains("fail?")
     node.allowsFailover = !flags.contains("nofailover")
     node.isConnected = fields[7] == "connected"
+    node.pongMilliseconds = Int64(fields[5]).flatMap { $0.isMultiple(of: 1000) ? nil : $0 }
     for field in fields.dropFirst(8) {
       // An open slot is `[slot->-id]` or `[slot-<-id]`.
       let isOpen = field.hasPrefix("[")

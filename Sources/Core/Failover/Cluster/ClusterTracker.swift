@@ -360,6 +360,10 @@ package struct ClusterTracker: Sendable {
       guard publishers.indices.contains(index) else { return }
       let input = ClusterInput(members: members, table: table, now: now)
       publishers[index].requestConfirmation(input, &probes)
+    case .link(let index, let link) where link.event == .replicasWanted:
+      guard table[index] != nil else { return }
+      publishers[index].replicasWanted(at: now)
+      reported(.staleView(shard: index), now, &notes)
     case .link(let index, let link):
       if case .stalled = link.event {
         stalled(&notes)

@@ -30,6 +30,7 @@ struct ShardPublisher {
   private var impossibleSince: Int64?
   private var replicaChanges = ReplicaChanges()
   private var absentReplicas = AbsentReplicas()
+  private var silence = ShardSilenceWatch()
   private var newReplicas = NewReplicas()
   private var restartWatch = ShardRestartWatch()
 
@@ -45,10 +46,13 @@ struct ShardPublisher {
   }
 
   mutating func viewIsStale(at now: Int64) { absentReplicas.reported(at: now) }
+  mutating func replicasWanted(at now: Int64) { silence.replicas.reported(at: now) }
 
-  /// Asks the masters whether a replica that writes wait for was promoted.
+  /// Asks the masters whether a replica that writes wait for was promoted, or is about to be.
   func askAboutAbsentReplicas(_ input: ClusterInput, _ probes: inout ClusterProbes) {
-    guard view.isServing, absentReplicas.needsVotes else { return }
+    guard view.isServing, absentReplicas.needsVotes || silence.replicas.wantedProof != nil else {
+      return
+    }
     for voter in input.voters where probes.identity(of: voter) != nil {
       probes.requestTopology(voter.address, spacing: AbsentReplicas.announcementMilliseconds)
     }
@@ -103,9 +107,11 @@ struct ShardPublisher {
     absentReplicas.update(master: master, followers, probes, at: input.now) {
       input.confirmingVotes(for: shard, probes)
     }
+    let isContinuing = wasServing && !isNewGeneration
+    silence.update(shard, master: master, followers, isServing: isContinuing, input, probes)
     let replicas = ShardReplicas(
-      of: master, followers, probes, absentReplicas, slow: input.avoidedReplicas(of: master),
-      crowdedHost: input.crowdedHost)
+      of: master, followers, probes, absentReplicas, silent: silence.replicas.offsets,
+      slow: input.avoidedReplicas(of: master), crowdedHost: input.crowdedHost)
     view.shardReplicas = replicas
     view.newReplicaCount = newReplicas.count(
       among: followers.compactMap { $0.listed(probes) }, master: master.address)
@@ -117,7 +123,6 @@ struct ShardPublisher {
       view.hasPortlessReplica = identity.hasPortlessReplica
       settledOffset.observe(identity.offset, at: input.now)
     }
-    let isContinuing = wasServing && !isNewGeneration
     let cause =
       configuration.policy.whenImpossible == .fail
       ? whyImpossible(master, followers, input, probes) : nil

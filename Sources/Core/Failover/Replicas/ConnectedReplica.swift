@@ -42,6 +42,11 @@ package struct ConnectedReplica: Hashable, Sendable {
   /// False until it has loaded its snapshot. While it loads, it is online with offset 0.
   var hasAcknowledged: Bool { hasReached(1) }
 
+  /// Whether it has acknowledged nothing since it connected, or since it fell silent.
+  ///
+  /// - Parameter silent: See ``SilentReplicas/offsets``.
+  func isAbsent(silent: [NodeAddress: UInt64]) -> Bool { !hasReached((silent[address] ?? 0) + 1) }
+
   /// Whether it keeps acknowledging. A running replica does so every second.
   package var isLive: Bool { hasAcknowledged && lagSeconds < 2 }
 

@@ -70,6 +70,17 @@ extension MasterView {
     (roster?.availableCount ?? shardReplicas?.availableCount ?? 0) > 0
   }
 
+  /// Whether every promotable replica that the servers consider up has stopped acknowledging.
+  package var hasOnlySilentReplicas: Bool {
+    let silent = roster?.silent ?? shardReplicas?.silent ?? [:]
+    return !silent.isEmpty && availableReplicas.allSatisfy { silent[$0] != nil }
+  }
+
+  /// The promotable replicas that the servers consider to be up.
+  var availableReplicas: [NodeAddress] {
+    roster?.availableAddresses ?? shardReplicas?.availableAddresses ?? []
+  }
+
   /// Whether a replica is excluded from failovers by its configuration.
   package var hasUnpromotableReplica: Bool {
     hasPortlessReplica || roster?.hasUnpromotable ?? shardReplicas?.hasUnpromotable ?? false

@@ -43,7 +43,7 @@ extension ReplicaRoster {
     var missing: [Missing] = []
     for replica in unlisted where !replica.hasReached(offset) {
       let condition: ReplicaCondition =
-        evidence == .current && isAbsent(replica) ? .absent : .current
+        evidence == .current && replica.isAbsent(silent: silent) ? .absent : .current
       if exemption == .outOfSync, !isAwaited(condition, isOutranked: !holders.isEmpty) { continue }
       missing.append(Missing(name: "\(replica.address)", isDown: false))
     }
@@ -102,17 +102,12 @@ extension ReplicaRoster {
       }
       return isListed(in: detached) || isListed(in: lost) ? .behind : .current
     }
-    if connections.allSatisfy(isAbsent) { return .absent }
+    if connections.allSatisfy({ $0.isAbsent(silent: silent) }) { return .absent }
     // Sentinel ranks it lower even if it reads only this replica's offset again.
     let offset = max(member.offset, connection.offset ?? 0)
     let isRecordedBehind = rivals.contains { offset < $0.offset }
     let isAvoided = isSlow(member) && !rivals.allSatisfy(isSlow)
     return isRecordedBehind || isAvoided || isListed(in: lost) ? .behind : .current
-  }
-
-  /// Whether it has acknowledged nothing since it connected, or since it fell silent.
-  private func isAbsent(_ connection: ConnectedReplica) -> Bool {
-    !connection.hasReached((silent[connection.address] ?? 0) + 1)
   }
 
   /// Members that the master lists under another name, such as a host name instead of an IP

@@ -7,12 +7,13 @@
 /// write therefore loses to one that has it.
 ///
 /// With in-sync durability, a replica is absent (``ReplicaCondition``) if it refuses a connection,
-/// is loading or was the master. One that has disconnected and does not answer is behind once a
-/// majority of the masters confirms that it was not promoted. So is one that lags or is slow.
+/// is loading, is silent or was the master. One that has disconnected and does not answer is behind
+/// once a majority of the masters confirms that it was not promoted. So is a lagging or slow one.
 ///
 /// A host with most of the masters can hold an election alone when it is cut off, and its replica
-/// then has no rival. So writes wait for that replica, unless it is down or out of service. The
-/// same holds for a shard's only replica, whose crash a majority of the masters must confirm too.
+/// then has no rival. So writes wait for that replica, unless it is down or out of service. They
+/// also wait for a shard's only replica, unless it is down, out of service or silent. A majority of
+/// the masters must confirm its crash.
 struct ShardReplicas: Sendable, Equatable {
   private struct Member: Equatable {
     var address: NodeAddress?
@@ -32,14 +33,19 @@ struct ShardReplicas: Sendable, Equatable {
   }
 
   private let members: [Member]
+  /// See ``SilentReplicas/offsets``.
+  let silent: [NodeAddress: UInt64]
   /// The master reports that the cluster is down, as it does without a majority of the masters.
   let isClusterDown: Bool
 
   init(
     of master: ClusterMember, _ followers: [ClusterMember], _ probes: ClusterProbes,
-    _ absent: AbsentReplicas, slow: Set<NodeAddress>, crowdedHost: String?
+    _ absent: AbsentReplicas, silent: [NodeAddress: UInt64], slow: Set<NodeAddress>,
+    crowdedHost: String?
   ) {
     isClusterDown = master.isClusterDown
+    let crowdedHost = crowdedHost == master.address?.host ? nil : crowdedHost
+    self.silent = silent.filter { $0.key.host != crowdedHost }
     func isChained(_ follower: ClusterMember) -> Bool {
       guard let node = probes.identity(of: follower), node.master != master.address,
         let source = probes.identity(of: master)
@@ -60,8 +66,7 @@ struct ShardReplicas: Sendable, Equatable {
         address: follower.address, isPromotable: follower.allowsFailover,
         isDown: follower.isFailed || hasCrashed,
         isDetached: follower.isMaster || isChained(follower))
-      member.isOnCrowdedHost =
-        crowdedHost.map { $0 == follower.address?.host && $0 != master.address?.host } ?? false
+      member.isOnCrowdedHost = crowdedHost != nil && crowdedHost == follower.address?.host
       if member.isOnCrowdedHost || hasOneCandidate,
         !Self.isOutOfService(follower, from: master, probes)
       {
@@ -77,7 +82,7 @@ struct ShardReplicas: Sendable, Equatable {
   }
 
   init(healthy replicas: [NodeAddress]) {
-    isClusterDown = false
+    (isClusterDown, silent) = (false, [:])
     members = replicas.map {
       Member(address: $0, isPromotable: true, isDown: false, isDetached: false)
     }
@@ -146,15 +151,17 @@ struct ShardReplicas: Sendable, Equatable {
       let isBehind =
         !replica.hasReached(earlierOffset) || member?.isSlow == true && hasHealthyHolder
       let condition: ReplicaCondition =
-        !replica.hasAcknowledged ? .absent : isBehind ? .behind : .current
+        replica.isAbsent(silent: silent) ? .absent : isBehind ? .behind : .current
       return condition.isAwaited(
         isOutranked: holderCount > 0 && member?.isOnCrowdedHost != true, isMasterUp: !isClusterDown)
     }
     // A replica that has disconnected may have won an election, or be on the other side of a
     // partition. The master can also list it under another address.
     let disconnected = members.filter { member in
+      let isSilent = member.address.flatMap { silent[$0] } != nil
       let condition: ReplicaCondition =
-        member.isDown || member.isDetached ? .absent : member.isLost ? .behind : .current
+        member.isDown || member.isDetached || isSilent
+        ? .absent : member.isLost ? .behind : .current
       return member.isPromotable && !online.contains { $0.address == member.address }
         && condition.isAwaited(isOutranked: holderCount > 0, isMasterUp: true)
     }

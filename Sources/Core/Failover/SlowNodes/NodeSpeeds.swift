@@ -34,9 +34,7 @@ package struct NodeSpeeds: Sendable, Equatable {
 extension MasterView {
   /// The master, and the replicas that are up and may be promoted.
   package var failoverNodes: Set<NodeAddress> {
-    let replicas: [NodeAddress] =
-      roster?.availableAddresses ?? shardReplicas?.availableAddresses ?? []
-    return address.map { Set([$0] + replicas) } ?? []
+    address.map { Set([$0] + availableReplicas) } ?? []
   }
 
   /// How many replicas writes need not wait for, because they are slow and another one is not.

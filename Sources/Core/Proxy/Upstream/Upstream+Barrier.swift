@@ -26,10 +26,7 @@ extension Upstream {
 
   /// Asks the control plane whether a replica that writes wait for has left the in-sync set.
   func requestReplicaView() {
-    guard configuration.cluster != nil else {
-      return report(LinkReport(generation: view.generation, event: .replicasWanted))
-    }
-    context.outbox.append(ClusterReport.staleView(shard: id.index))
+    report(LinkReport(generation: view.generation, event: .replicasWanted))
   }
 
   /// Starts a renewal in parallel with the write, whose reply then waits for one round at most.

@@ -108,10 +108,18 @@ final class SimulatedClusterHost {
       (reply.identity.role, reply.identity.isLinkedToMaster) = (role, false)
     }
     reply.topology?.isDown = isClusterDown(address.port - 7000)
-    for (index, line) in (reply.topology?.table.nodes ?? []).enumerated() where line.isSuspected {
-      reply.topology?.table.nodes[index].isFailed = model.hasMajority
+    for (index, line) in (reply.topology?.table.nodes ?? []).enumerated() {
+      if line.isSuspected { reply.topology?.table.nodes[index].isFailed = model.hasMajority }
+      guard node.isResponsive, servers.nodes[index].isResponsive else { continue }
+      reply.topology?.table.nodes[index].pongMilliseconds = lastPong(at: node.port, from: index)
     }
     return .answered(address, reply)
+  }
+
+  /// Each node pings each other one every few seconds, at its own point of that period.
+  private func lastPong(at receiver: Int, from sender: Int) -> Int64 {
+    let period = min(5000, servers.scenario.timers.failureMilliseconds)
+    return model.now - (model.now + Int64(receiver * 1301 + sender * 709)) % period
   }
 
   private func node(at port: Int) -> SimulatedCluster.Node { model.nodes[port - 7000] }

@@ -23,10 +23,10 @@ struct ViewPublisher {
   private var abort: (reason: String, retryAt: Int64)?
   private var impossibleSince: Int64?
   private var confirmation = VoterConfirmation()
-  private var silentReplicas = SilentReplicas()
+  private var silence = SentinelSilenceWatch()
   private var newReplicas = NewReplicas()
 
-  mutating func replicasWanted(at now: Int64) { silentReplicas.reported(at: now) }
+  mutating func replicasWanted(at now: Int64) { silence.replicas.reported(at: now) }
   mutating func masterChanged() { (gap, confirmation) = (nil, VoterConfirmation()) }
   mutating func clearAbort() { abort = nil }
 
@@ -93,13 +93,14 @@ struct ViewPublisher {
   private mutating func roster(
     _ lists: ReplicaLists, _ input: TrackerInput, _ effects: inout Effects
   ) -> ReplicaRoster? {
-    silentReplicas.update(input, &effects)
+    let detached = input.detachedReplicas
+    silence.update(input, detached: detached, &effects)
     guard var roster = lists.roster(majority: input.sentinels.witnessCount(input.votes)) else {
       return nil
     }
     roster.isMasterContested = roster.evidence == .current && input.isMasterContested
     (roster.lost, roster.slow) = (Set(input.lostReplicas), input.avoidedReplicas)
-    (roster.detached, roster.silent) = (input.detachedReplicas, silentReplicas.offsets)
+    (roster.detached, roster.silent) = (detached, silence.replicas.offsets)
     roster.restarted = roster.detached.filter(input.hasRestarted)
     return roster
   }

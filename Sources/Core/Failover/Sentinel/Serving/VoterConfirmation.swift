@@ -16,7 +16,8 @@ struct VoterConfirmation {
     case regained(at: Int64)
   }
 
-  private static let announcementMilliseconds: Int64 = 1000
+  /// The time within which a failover's leader informs the other sentinels.
+  static let announcementMilliseconds: Int64 = 1000
   /// Every worker may ask, and all hosts share the voters.
   static let spacingMilliseconds: Int64 = 50
   private static let overdueSpacingMilliseconds: Int64 = 250
@@ -134,7 +135,7 @@ extension ClusterInput {
     let times = voters.compactMap { voter -> Int64? in
       guard probes.identity(of: voter) != nil, let report = probes[voter.address]?.lastTopology,
         report.reply.nodeID == voter.id,
-        let node = report.reply.topology?.table.nodes.first(where: { $0.id == shard.masterID }),
+        let node = report.reply.topology?.table[shard.masterID],
         node.isMaster, shard.slots.isEmpty || !node.slots.isEmpty, !(node.isFailed && hasCandidate)
       else { return nil }
       return report.at

@@ -2,8 +2,6 @@
 
 /// The earlier events that decide whose reports can rule out a failover.
 struct WitnessHistory {
-  /// At first, only the leader knows about a failover. It informs the others within this time.
-  private static let announcementMilliseconds: Int64 = 1000
   /// Longer than the interval between two polls, plus the age of a live replica's acknowledgement.
   private static let retirementMilliseconds: Int64 = 10_000
 
@@ -15,7 +13,7 @@ struct WitnessHistory {
   mutating func update(_ input: TrackerInput) {
     guard let roster = input.view.roster, let generation = input.generation else { return }
     if roster.evidence != .current || !roster.isMasterUp {
-      informedAt = input.now + Self.announcementMilliseconds
+      informedAt = input.now + VoterConfirmation.announcementMilliseconds
     }
     if generation.lastIdentity.replicas.count(where: \.isLive) >= max(1, input.view.replicaCount) {
       retiredBefore = generation.identifiedAt - Self.retirementMilliseconds
@@ -68,7 +66,7 @@ extension SentinelReport {
   }
 
   /// The leader that has promoted a node reports it with the old master's flags until it is done.
-  fileprivate var opposesMaster: Bool {
+  var opposesMaster: Bool {
     failoverState == nil ? isMasterDown : isTryingToReplaceMaster
   }
 }
