@@ -139,14 +139,16 @@ import Testing
     #expect(isRequested == isDead)
   }
 
-  /// That sentinel would see a master again after the promotion, and demote it.
-  @Test func formerMasterStillListedAsMasterPreventsFastFailover() {
+  /// A sentinel that is due to read the role would see a master again after the promotion, and
+  /// demote it.
+  @Test(arguments: [(nil, false), (8000, false), (2000, true)] as [(Int64?, Bool)])
+  func formerMasterStillListedAsMasterPreventsFastFailover(age: Int64?, isExpected: Bool) {
     let isRequested = Self.isFailoverRequested(offsets: (1500, 1500)) { number in
       var records = Self.records((1500, 1500))
-      records[0].isReportedAsMaster = number == 3
+      (records[0].isReportedAsMaster, records[0].infoAgeMilliseconds) = (number == 3, age)
       return records
     }
-    #expect(!isRequested)
+    #expect(isRequested == isExpected)
   }
 
   /// Sentinel alone would promote the same replica.

@@ -51,6 +51,7 @@ struct TrackerDriver {
   var commanded: [(sentinel: NodeAddress, master: NodeAddress)] = []
   /// Those that no test has answered.
   var linkQueries: [LinkQuery] = []
+  var repointings: [Repointing] = []
   var pace: PollPace?
   var watched: [NodeAddress] = []
 
@@ -102,7 +103,7 @@ struct TrackerDriver {
         commanded.append((sentinel, master))
         failoverPause = pause
       case .queryLink(let query): linkQueries.append(query)
-      case .repoint: break
+      case .repoint(let repointing): repointings.append(repointing)
       case .setPace(let pace): self.pace = pace
       case .publish(let view): views.append(view)
       case .note(let note): notes.append(note)

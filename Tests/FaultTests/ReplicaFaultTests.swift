@@ -55,6 +55,35 @@ import Testing
     }
   }
 
+  /// The former master is the only replica left, and the sentinels cannot correct its role.
+  @Test func aFormerMasterRejoinsWithoutSentinel() async throws {
+    try await withLab(.slowToFailOver(), setup: .onlyAddresses) { lab, daemon in
+      let (first, client) = (lab.initialMaster, try await daemon.connect())
+      #expect(try await client.command("SET", "cart", "7") == .okay)
+      await first.kill()
+      try await daemon.waitUntilServing(insteadOf: first)
+      let second = try await lab.masterAgreed(with: daemon)
+      for node in lab.nodes where node !== first && node !== second { await node.kill() }
+      try await lab.rename("SLAVEOF", to: "PING", at: lab.sentinels)
+      try await first.restart()
+      try await daemon.waitForLog("because it has restarted as a master")
+      #expect(try await client.command("APPEND", "cart", "8") == .integer(2))
+      #expect(try await first.query(["GET", "cart"]) == .text("78"))
+      try await first.restart()
+      #expect(try await first.info("replication")["role"] == "slave", "the role is saved")
+    }
+  }
+
+  @Test func writesSkipAShardsFrozenOnlyReplica() async throws {
+    try await ClusterRig.with(.slowToFailOver, setup: .onlyAddresses) { rig in
+      let (shard, app) = (rig.shards[0], try await rig.connect())
+      let name = try shard.name("cart")
+      try await app.expect("SET \(name) 7", .okay)
+      try shard.replica.freeze()
+      try await app.expect("SET \(name) 8", .okay)
+    }
+  }
+
   @Test func writesSkipAShardsOnlyReplicaWhileItLoads() async throws {
     try await ClusterRig.with(.slowToFailOver, setup: .onlyAddresses) { rig in
       let (shard, app) = (rig.shards[0], try await rig.connect())

@@ -7,7 +7,7 @@ import Testing
 struct ReturningMasterTests {
   @Test("A replaced master is not used although it restarts with the master role")
   func saysMaster() async throws {
-    try await withLab { lab, daemon in
+    try await withLab(arguments: setting("failover.repointReplicas=false")) { lab, daemon in
       let old = lab.initialMaster
       let recorder = try await EventRecorder.start(lab)
       defer { recorder.stop() }

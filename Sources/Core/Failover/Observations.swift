@@ -263,6 +263,10 @@ package enum Maintenance: Hashable, Sendable {
   case marked
   /// The maintenance key could not be read, with the node's message.
   case unreadable(String)
+
+  var isLoading: Bool {
+    if case .unreadable(let text) = self { text.hasPrefix("LOADING") } else { false }
+  }
 }
 
 /// What a node reported about itself.

@@ -312,7 +312,7 @@ extension KeyTable {
     ),
     Field(
       "repointReplicas", \.failover.repointsReplicas, .flag,
-      "After a promotion, send `REPLICAOF` to the other replicas before Sentinel does.",
+      "Send `REPLICAOF` to replicas after a promotion, and to a node that restarts as a master.",
       details:
         "This removes about a second in which `min-replicas-to-write` rejects writes. It needs an "
         + "early cutover, and an ACL user on the nodes needs `+replicaof`. See "

@@ -29,6 +29,7 @@ import topology
 SERVER_TIMEOUT_MILLISECONDS = 600_000
 PAIR_COUNT = 60
 NO_DURABILITY = ("--no-durability",)
+NO_REPOINTING = ("--no-repoint-replicas",)
 
 
 @dataclass(frozen=True)
@@ -140,9 +141,9 @@ def _only_addresses(plain: Setup) -> Iterator[tuple[str, Case]]:
         for title, step in {**steps, "switchover": fault_pairs.Step(host_faults.switchover, 0)}.items():
             plan = fault_pairs.Plan((0, 1, 2), (step,), spreads_masters=False)
             yield f"only addresses, {name}, {title}", Case(partial(fault_pairs.check, plan), setup, None)
+        yield f"only addresses, {name}, cut link", Case(
+            absent_replicas.cut_link, replace(plain, replicas=replicas), None)
         if not plain.is_cluster:
-            yield f"only addresses, {name}, cut link", Case(
-                absent_replicas.cut_link, replace(plain, replicas=replicas), None)
             yield f"{name} and a quorum of one", Case(absent_replicas.low_quorum, setup, None)
         for title in "kill", "crash and restart, busy disk":
             yield f"only addresses, {name}, unguarded {title}", Case(
@@ -186,8 +187,9 @@ def _cases(mode: str) -> Iterator[tuple[str, Case]]:
     else:
         yield "shared address", Case(shared_address, plain)
         yield "shared address, late", Case(partial(shared_address, joins_late=True), plain)
-        yield "replica restarts as a master", Case(unsaved_role.from_append_only_file, slow.setup)
-        yield "replica restarts as a master, snapshot", Case(unsaved_role.from_snapshot, plain)
+        yield "replica restarts as a master", Case(unsaved_role.from_append_only_file, slow.setup, NO_REPOINTING)
+        yield "replica restarts as a master, snapshot", Case(unsaved_role.from_snapshot, plain, NO_REPOINTING)
+        yield "replica restarts as a master, repointed", Case(unsaved_role.repointed, plain)
         yield "replica cut from its master", Case(slow_replicas.cut_from_master, plain)
         for name, lossy in ("leader", slow_replicas.lossy_leader), ("voter", slow_replicas.lossy_voter):
             yield f"lossy {name}", Case(lossy, replace(slow.setup, uses_acls=True))
@@ -244,6 +246,7 @@ QUICK = (
     "sentinel: lossy leader",
     "sentinel: replica restarts as a master",
     "sentinel: replica restarts as a master, snapshot",
+    "sentinel: replica restarts as a master, repointed",
     "cluster: slow replica",
     "sentinel: slow replica",
     "cluster: handover, spread",
@@ -262,6 +265,7 @@ QUICK = (
     "sentinel: only addresses, one replica, unguarded kill",
     "cluster: only addresses, one replica, unguarded kill",
     "sentinel: only addresses, one replica, cut link",
+    "cluster: only addresses, one replica, cut link",
     "sentinel: two replicas and a quorum of one",
     "cluster: lost replica",
     "sentinel: returned replica",

@@ -53,6 +53,18 @@ def from_snapshot(lab: HostLab, settings: list[str]) -> Symptoms:
     return {}
 
 
+def repointed(lab: HostLab, settings: list[str]) -> Symptoms:
+    """The same node becomes a replica before any sentinel has read its role."""
+    apps, (master, restarted, _) = start_apps(lab, settings), lab.shards[0]
+    restarted.configure({"appendonly": "no"})
+    began = time.monotonic()
+    _restart_as_master(lab, restarted)
+    poll("a node that follows the master", lambda: restarted.follows(master))
+    expect("+convert-to-slave" not in lab.sentinel_logs(), "a sentinel had to correct the role")
+    wait_for_writes(apps, CALM_SECONDS)
+    return oracle.symptoms(stop_and_check(lab, apps), clients_of(apps), crashes=0, since=began)
+
+
 def after_switchover(lab: HostLab, settings: list[str]) -> Symptoms:
     """A script may restart the old master as soon as `holdfast switchover` exits."""
     start_apps(lab, settings)

@@ -23,6 +23,7 @@ package struct MasterTracker: Tracker {
   private var speeds = NodeSpeeds()
   private var witnessHistory = WitnessHistory()
   private var repointer = ReplicaRepointer()
+  private var restartedNodes = RestartedNodes()
   private var timeline = TimelineRecorder()
   private var publisher = ViewPublisher()
   private var scheduler = Scheduler()
@@ -124,6 +125,7 @@ package struct MasterTracker: Tracker {
     witnessHistory.update(input(votes))
     publisher.update(
       input(votes), liftReason: fence.liftReason, failoverNumber: timeline.count, &effects)
+    if configuration.policy.repointsReplicas { restartedNodes.update(input(votes), &effects) }
     schedule()
     timeline.update(
       input(), gap: publisher.gap, liftReason: fence.liftReason, startedAt: startedAt ?? now,
@@ -198,7 +200,8 @@ package struct MasterTracker: Tracker {
   private mutating func schedule() {
     scheduler.updatePace(input(), &effects)
     for (address, urgently) in effects.probes { nodes.requestProbe(address, urgently: urgently) }
-    let watched = Scheduler.watchedNodes(input(), fastFailover.replicasToProbe(input()))
+    let replicas = fastFailover.replicasToProbe(input()) + restartedNodes.suspects
+    let watched = Scheduler.watchedNodes(input(), replicas)
     for address in watched where nodes[address] == nil { nodes.requestProbe(address) }
     let snapshot = input()
     for address in nodes.sortedAddresses {
@@ -220,7 +223,10 @@ package struct MasterTracker: Tracker {
       if report.failoverState != "wait_promotion" { earlyCutOver.leaderMovedOn(record.address) }
       if report.isFailingOver { publisher.clearAbort() }
     }
-    if !sentinels.isForeign(record) { recordProgress(fence.polled(record, input(), &effects)) }
+    if !sentinels.isForeign(record) {
+      recordProgress(fence.polled(record, input(), &effects))
+      restartedNodes.listed(poll.replicas ?? [], at: now)
+    }
     election.countPoll()
     sentinels.logReplicaChanges(election.generation, &effects)
   }
@@ -298,6 +304,7 @@ package struct MasterTracker: Tracker {
       silentHosts.answered(address, askedAt: node.checkedAt, now: now)
       sentinels.learnName(address, runID: identity.runID, input().names)
       timeline.probed(address, identity, input())
+      restartedNodes.probed(address, identity)
       if let generation = election.generation, generation.isConfirmed(by: identity, at: address) {
         if identity.replicaCount != generation.lastIdentity.replicaCount {
           sentinels.expireReplicaLists()

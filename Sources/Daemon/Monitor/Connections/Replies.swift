@@ -55,7 +55,10 @@ extension ReplicaRecord {
     for replica in values.compactMap({ ReplicaRecord($0) }) {
       if let index = replica.runID.flatMap({ indices[$0] }) {
         all[index].aliases.append(replica.address)
-        if replica.isReportedAsMaster { all[index].isReportedAsMaster = true }
+        // The sentinel reads the role on a separate timer for each address.
+        if replica.isReportedAsMaster {
+          (all[index].isReportedAsMaster, all[index].infoAgeMilliseconds) = (true, nil)
+        }
         continue
       }
       if let runID = replica.runID { indices[runID] = all.count }

@@ -6,9 +6,6 @@ import RESP
 
 /// Performs a `Repointing`. The check and the command share one connection, and nothing is retried:
 /// a closed connection means that Sentinel may have reconfigured the node.
-///
-/// The change is not written to the replica's configuration file. Sentinel does that when it sends
-/// the same command, which then leaves the replication link alone.
 struct RepointCommand: Sendable {
   let configuration: MonitorConfiguration
   let group: any EventLoopGroup
@@ -38,8 +35,15 @@ struct RepointCommand: Sendable {
     let replies = try await connection.ask(
       [["REPLICAOF", repointing.master.host, "\(repointing.master.port)"]],
       timeoutMilliseconds: timeoutMilliseconds)
-    guard case .error(let text)? = replies.first else { return nil }
-    return text.hasPrefix("NOPERM") ? "\(text); add +replicaof to Holdfast's ACL user" : text
+    if case .error(let text)? = replies.first {
+      return text.hasPrefix("NOPERM") ? "\(text); add +replicaof to Holdfast's ACL user" : text
+    }
+    // Like Sentinel, this ignores a failure. The node must then be repointed at its next start.
+    if repointing.needsSaving {
+      _ = try? await connection.ask(
+        [["CONFIG", "REWRITE"]], timeoutMilliseconds: timeoutMilliseconds)
+    }
+    return nil
   }
 
   /// The caller must close the connection.

@@ -8,8 +8,8 @@
 /// - The master is dead. Its host has refused connections for at least 0.15 seconds; timeouts do
 ///   not count. A quorum of the sentinels has lost its connections to it too.
 /// - The servers agree. A majority of the sentinels responds and knows this master. No sentinel is
-///   in TILT, is about to start or is leading a failover, or still lists a candidate replica as a
-///   master.
+///   in TILT, is about to start or is leading a failover, or might demote a candidate replica that
+///   it still lists as a master.
 /// - The new master will have the data. It has reached the master's last known offset, which is at
 ///   most 2.5 seconds old. Sentinel chooses by offsets that can be ten seconds old, so if the
 ///   replicas differ, it must be due to read them again, or be unable to choose the one with less
@@ -129,7 +129,7 @@ struct FailoverConditions {
         identity.replicationID == master.replicationID,
         identity.offset >= master.offset || cause == .restart && input.mayBeAvoided(replica)
       else { return "replica \(replica) is missing writes" }
-      if selection.isReportedAsMaster(replica) {
+      if ReplicaSelection.mayDemote(replica, input) {
         return "a sentinel still lists replica \(replica) as a master, and might demote it"
       }
     }

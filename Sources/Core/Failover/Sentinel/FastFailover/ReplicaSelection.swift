@@ -9,6 +9,9 @@ struct ReplicaSelection {
   /// A failover's leader reads a replica's `INFO` again if its record is older than this
   /// (`sentinel.c`, `sentinelSendPeriodicCommands`).
   private static let refreshMilliseconds: Int64 = 1000
+  /// The other sentinels read it every ten seconds. If their record is younger than this, they
+  /// learn of a promotion first.
+  private static let notDueMilliseconds: Int64 = 6000
 
   private let lists: [[ReplicaRecord]]
 
@@ -53,9 +56,16 @@ struct ReplicaSelection {
   /// The replicas that some sentinel would choose from now.
   var candidates: [NodeAddress] { Self.addresses(lists.flatMap(Self.candidates(in:))) }
 
-  /// Whether a sentinel might demote this replica right after its promotion.
-  func isReportedAsMaster(_ address: NodeAddress) -> Bool {
-    lists.joined().contains { $0.address == address && $0.isReportedAsMaster }
+  /// Whether a sentinel might demote this replica right after its promotion, because it still lists
+  /// it as a master and is due to read its role again.
+  static func mayDemote(_ address: NodeAddress, _ input: TrackerInput) -> Bool {
+    ReplicaLists(input).bySentinel.contains { replicas, fetchedAt in
+      replicas.contains { replica in
+        guard replica.address == address, replica.isReportedAsMaster else { return false }
+        return replica.infoAgeMilliseconds.map { $0 + input.now - fetchedAt > notDueMilliseconds }
+          ?? true
+      }
+    }
   }
 
   /// Returns a replica that a sentinel might select although another one has more data.

@@ -14,6 +14,8 @@ package struct Repointing: Sendable, Equatable {
     case follow(NodeIdentity, rivals: Set<NodeAddress>)
     /// Return to the old master, because the promotion of this node was abandoned.
     case leave(NodeAddress)
+    /// Become a replica again, because this process has started as a master.
+    case rejoin(runID: String)
   }
 
   package let replica: NodeAddress
@@ -23,14 +25,21 @@ package struct Repointing: Sendable, Equatable {
   /// After this time, what the tracker knew about `master` is too old to act on.
   let deadlineMilliseconds: Int64
 
+  /// Whether `CONFIG REWRITE` must follow. After a promotion, Sentinel sends it to every replica.
+  package var needsSaving: Bool { if case .rejoin = purpose { true } else { false } }
+
   /// Why the command must not be sent to a replica with this identity; nil if it is safe.
   package func obstacle(at node: NodeIdentity, nowMilliseconds now: Int64) -> String? {
     guard now <= deadlineMilliseconds else { return "the check took too long" }
-    guard node.role == "slave", let current = node.master else { return "it is not a replica" }
-    switch purpose {
-    case .leave(let abandoned):
+    switch (purpose, node.master) {
+    case (.rejoin(let runID), nil):
+      if node.runID != runID { return "it has restarted again" }
+      return node.replicas.isEmpty ? nil : "it has replicas"
+    case (_, nil): return "it is not a replica"
+    case (.rejoin, let current?): return current == master ? nil : "it replicates \(current)"
+    case (.leave(let abandoned), let current?):
       return current == abandoned ? nil : "it replicates \(current)"
-    case .follow(let promoted, let rivals):
+    case (.follow(let promoted, let rivals), let current?):
       if current == master { return nil }
       if rivals.contains(current) { return "it replicates \(current)" }
       return Self.whyFullResync(of: node, from: promoted)
@@ -66,6 +75,7 @@ package struct RepointingResult: Sendable, CustomStringConvertible {
       switch repointing.purpose {
       case .follow: "to the new master \(repointing.master)"
       case .leave: "back to master \(repointing.master)"
+      case .rejoin: "to master \(repointing.master), because it has restarted as a master"
       }
     guard let failure else { return "repointed replica \(repointing.replica) \(target)" }
     return "leaving it to Sentinel to repoint replica \(repointing.replica) \(target): \(failure)"
