@@ -12,11 +12,12 @@ from .events import GUARDED_EVENTS, ROUTINE_EVENTS
 from .failover import CLUSTER_FAILOVER, FAILOVER, SHIPPED
 from .footprint import FOOTPRINT
 from .host_loss import CLUSTER_HOST_LOSS, SENTINEL_HOST_LOSS
+from .replicas import REPLICAS
 from .section import Results, paragraph, progress
 from .slow_nodes import SLOW_NODES
 from .throughput import CPU
 
-SECTIONS = {"events": ROUTINE_EVENTS, "guarded-events": GUARDED_EVENTS,
+SECTIONS = {"events": ROUTINE_EVENTS, "guarded-events": GUARDED_EVENTS, "replicas": REPLICAS,
             "host-loss": SENTINEL_HOST_LOSS, "cluster-host-loss": CLUSTER_HOST_LOSS, "slow-nodes": SLOW_NODES,
             "failover": FAILOVER, "shipped": SHIPPED, "crashes": CRASHES, "cpu": CPU, "durability": DURABILITY,
             "delay": DELAY, "drivers": DRIVER_COST, "cluster-failover": CLUSTER_FAILOVER, "cluster": CLUSTER,

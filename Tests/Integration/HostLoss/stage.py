@@ -23,7 +23,7 @@ class Stage:
         self.master, *self.replicas = lab.shards[0]
         lab.restore_sync_delay()
         if has_ballast:
-            self._add_ballast()
+            add_ballast(lab)
         self.app, = start_apps(lab, settings, interval=interval)
 
     def hold(self, seconds: float = 0.0) -> None:
@@ -56,18 +56,19 @@ class Stage:
         self.lab.settled_masters()
         wait_for_writes([self.app], CALM_SECONDS)
 
-    def _add_ballast(self) -> None:
-        generator = random.Random(0)
-        pairs = [(f"{self.lab.key_prefix}ballast:{number}", generator.randbytes(BALLAST_BYTES))
-                 for number in range(BALLAST_KEYS)]
-        self.master.ask("MSET", *(part for pair in pairs for part in pair))
-        self.lab.wait_for_replicas(self.lab.shards[0], f"{self.lab.key_prefix}replicated")
-        # Only the snapshot at the start of an append-only file is loaded key by key.
-        for node in self.lab.shards[0]:
-            wait_for_rewrite(node)
-            node.ask("BGREWRITEAOF")
-        for node in self.lab.shards[0]:
-            wait_for_rewrite(node)
+
+def add_ballast(lab: HostLab) -> None:
+    generator = random.Random(0)
+    pairs = [(f"{lab.key_prefix}ballast:{number}", generator.randbytes(BALLAST_BYTES))
+             for number in range(BALLAST_KEYS)]
+    lab.first_master.ask("MSET", *(part for pair in pairs for part in pair))
+    lab.wait_for_replicas(lab.shards[0], f"{lab.key_prefix}replicated")
+    # Only the snapshot at the start of an append-only file is loaded key by key.
+    for node in lab.shards[0]:
+        wait_for_rewrite(node)
+        node.ask("BGREWRITEAOF")
+    for node in lab.shards[0]:
+        wait_for_rewrite(node)
 
 
 def wait_for_rewrite(node: Server) -> None:
