@@ -133,8 +133,14 @@ package struct ReplicaRoster: Sendable, Equatable {
   }
 
   func hasPromotableHolder(of offset: UInt64, _ connected: [ConnectedReplica]) -> Bool {
+    promotable(among: connected).contains { $0.hasReached(offset) }
+  }
+
+  /// The connected replicas that no sentinel lists with priority 0.
+  func promotable(among connected: [ConnectedReplica]) -> [ConnectedReplica] {
+    guard hasUnpromotable else { return connected }
     let excluded = lists.flatMap(\.members).filter { $0.priority == 0 }.flatMap(\.addresses)
-    return connected.contains { $0.hasReached(offset) && !excluded.contains($0.address) }
+    return connected.filter { !excluded.contains($0.address) }
   }
 
   /// False only if the last lists of a majority have no replica that could be promoted.

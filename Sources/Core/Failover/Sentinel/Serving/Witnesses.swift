@@ -15,7 +15,8 @@ struct WitnessHistory {
     if roster.evidence != .current || !roster.isMasterUp {
       informedAt = input.now + VoterConfirmation.announcementMilliseconds
     }
-    if generation.lastIdentity.replicas.count(where: \.isLive) >= max(1, input.view.replicaCount) {
+    let replicas = roster.promotable(among: generation.lastIdentity.replicas)
+    if replicas.count(where: \.isLive) >= max(1, input.view.replicaCount) {
       retiredBefore = generation.identifiedAt - Self.retirementMilliseconds
     }
   }
