@@ -47,7 +47,7 @@ import Testing
   @Test(arguments: [Scenario.Mode.sentinel, .cluster])
   func singleFaults(mode: Scenario.Mode) async {
     // These reach the known faults, a replica that loads slowly, one that is cut off with a quorum
-    // of the sentinels, also beside a read copy, and a shard's only replica that receives nothing.
+    // of the sentinels, once with a read copy, and a shard's only replica that receives nothing.
     let revealing: [UInt64] = mode == .sentinel ? [29, 150, 219, 2073] : [3, 17, 71]
     let fixed: [UInt64] = Array(1...(TestRun.isFull ? 100 : 8))
     var coverage = Coverage()
